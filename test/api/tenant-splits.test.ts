@@ -67,7 +67,7 @@ async function partedTenants(placed: VirtualNodes, keyOf: KeyOf): Promise<string
 
 function guidesDecideBounds(): DecideBounds {
   const [source] = there(
-    /^function decideBounds[^]*?^}/m.exec(readPage("build/library.md")) ?? undefined,
+    /^function decideBounds[^]*?^}/m.exec(readPage("reference/keys.md")) ?? undefined,
   );
   return runInNewContext(`(${source})`, { Buffer }) as DecideBounds;
 }

@@ -15,12 +15,12 @@ function pagesIn(folders: readonly string[]): string[] {
 export const GUIDES: readonly string[] = pagesIn(["start", "build", "operate"]);
 export const PAGES: readonly string[] = [...GUIDES, ...pagesIn(["reference", "internals"])];
 
-/** test/integration/tour types the `console` blocks of these guides into a shell. */
+/** test/integration/tour types the `console` blocks of these pages into a shell. */
 export const TOURED_GUIDES: readonly string[] = [
   "build/http-services.md",
-  "build/library.md",
   "build/replicated-data.md",
   "build/workers.md",
+  "reference/keys.md",
 ];
 
 export function readPage(page: string): string {

@@ -98,6 +98,7 @@ test.each(Object.entries(SPECS))(
     expect(printed).toEqual([
       "200 hello apple\n",
       "2\n",
+      "apple,lime\n",
       "failed over\n",
       "counted\n",
       "10 s\n2 s\n",

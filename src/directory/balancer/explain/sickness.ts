@@ -55,7 +55,7 @@ export function explainReadiness(
 ): Record<"reason" | "message", string> | undefined {
   const { askedForId, failure, ownerId, preparingMs, successorId } = range;
   if (askedForId !== undefined && preparingMs !== undefined) {
-    const what = `it is being prepared on ${askedForId}, since ${seconds(preparingMs)} ago`;
+    const what = `${askedForId} has been preparing it for ${seconds(preparingMs)}`;
     return { reason: "moving", message: `${what}; ${ownerId} serves it until the hand-over` };
   }
   if (askedForId !== undefined) {

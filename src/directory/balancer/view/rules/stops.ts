@@ -11,6 +11,8 @@ import type { Readiness } from "../../observe/readiness/readiness.ts";
 
 /** A node that has taken this long for one range counts as slow to load. */
 const SLOW_LOAD_MS = 500;
+/** A node makes its first report within this time of opening its session. */
+const NEW_MS = 1_000;
 
 /** Whether the ranges that the stopping node serves must wait until the target has room. */
 export function isStopPaced(
@@ -29,6 +31,10 @@ export function isStopPaced(
   // A node that has finished no load serves none of its ranges.
   if (ownMs === undefined) return false;
   if (incomingMaxOf(readiness, terms, to.nodeId) > 0) return true;
+  // Only its first report tells whether the target loads early, and that is about to come.
+  const isUnheard = readiness.processes.get(to.nodeId)?.lastReport === undefined;
+  const mayPrepare = to.upMs < NEW_MS || incomingMaxOf(readiness, terms, owner.nodeId) > 0;
+  if (isUnheard && mayPrepare && readiness.isListening(source, to.nodeId)) return true;
   const target = readiness.processes.get(to.nodeId)?.lastReport?.counts.get(keyspace);
   // A target that has loaded nothing yet probably runs the same program as the stopping node.
   return Math.max(ownMs, target?.longestLoadMs ?? 0) >= SLOW_LOAD_MS;

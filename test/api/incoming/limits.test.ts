@@ -1,0 +1,158 @@
+// No drain, stop or failover waits for `incoming` beyond its limit (laws 50 and 54).
+import { describe, expect, test, vi } from "vitest";
+import type { IncomingRange } from "../../../src/index.ts";
+import { there } from "../../there.ts";
+import { Fleet, listen, LONG, never } from "./fleet.ts";
+
+const untilAborted = ({ signal }: IncomingRange): Promise<unknown> =>
+  new Promise((resolve) => (signal.onabort = resolve));
+
+describe("a drain", LONG, () => {
+  test.each([
+    [59_000, true],
+    [61_000, false],
+  ])("waits a minute for a load: one of %i ms is used: %s", async (loadMs, isUsed) => {
+    const fleet = await Fleet.pair(loadMs);
+    const load = await fleet.drain();
+    await fleet.until({ b: 1 }, 61_000);
+    expect(fleet.results()).toEqual([isUsed ? load : undefined]);
+    expect(fleet.aborts()).toEqual([isUsed ? undefined : "the time to prepare the range is up"]);
+    expect(fleet.warnings.join()).toMatch(isUsed ? /^$/ : /has not returned in 60000 ms/);
+  });
+
+  test("waits four times as long as the longest load, which includes its early part", async () => {
+    let loadMs = 50_000;
+    const fleet = await Fleet.pair(() => fleet.after(loadMs).then(() => loadMs));
+    await fleet.drain();
+    await fleet.until({ b: 1 }, 60_000);
+    loadMs = 190_000;
+    await fleet.add("c", loadMs);
+    await fleet.pass(1_000);
+    await fleet.run(fleet.client.ownership.drainNode({ nodeId: "b" }));
+    await fleet.until({ c: 1 }, 200_000);
+    expect(fleet.results()).toEqual([50_000, fleet.loads[1]]);
+  });
+
+  test.each([
+    ["ignores its signal", never],
+    ["ends at its signal", untilAborted],
+  ])("of many ranges loses one minute to a listener that hangs and %s", async (_, load) => {
+    const fleet = await Fleet.pair(load, { partitions: 100 });
+    await fleet.drain();
+    await fleet.until({ b: 100 }, 65_000);
+    expect(fleet.loads).toHaveLength(4);
+    await fleet.pass(300_000);
+    await fleet.undrain("a");
+    await fleet.run(fleet.client.ownership.drainNode({ nodeId: "b" }));
+    await fleet.until({ a: 100 });
+    await fleet.undrain("b");
+    await fleet.drain();
+    // The node tries again, unless its four listeners are still running.
+    await fleet.until({ b: 100 }, load === never ? 5_000 : 65_000);
+    expect(fleet.loads).toHaveLength(load === never ? 4 : 8);
+  });
+
+  test("goes on preparing while only one range hangs", async () => {
+    const load = () => (fleet.loads.length === 1 ? never() : fleet.after(10_000).then(() => 1));
+    const fleet: Fleet = await Fleet.pair(load, { partitions: 31 });
+    await fleet.drain();
+    await fleet.until({ b: 31 }, 120_000);
+    expect(fleet.results().filter((one) => one === 1)).toHaveLength(30);
+  });
+
+  test("ends although the successor never reports on its load", async () => {
+    const fleet = await Fleet.pair(10);
+    const { ownership } = fleet.client;
+    const send = ownership.reportReadiness;
+    vi.spyOn(ownership, "reportReadiness").mockImplementation((report, options) =>
+      send({ ...report, preparedAskIds: undefined }, options),
+    );
+    await fleet.drain();
+    await fleet.pass(235_000);
+    expect(fleet.counts()).toEqual({ a: 1 });
+    await fleet.until({ b: 1 }, 10_000);
+  });
+
+  test.each([
+    [3_000, 20, 20_000],
+    [5, 2_000, 15_000],
+  ])("runs four loads of %i ms at a time, for %i ranges", async (loadMs, partitions, withinMs) => {
+    let [running, most] = [0, 0];
+    const load = async () => {
+      most = Math.max(most, ++running);
+      await fleet.after(loadMs);
+      return running--;
+    };
+    const fleet: Fleet = await Fleet.pair(load, { partitions });
+    await fleet.drain();
+    await fleet.until({ b: partitions }, withinMs);
+    expect(most).toBe(4);
+    expect(fleet.results()).not.toContain(undefined);
+  });
+
+  test("does not wait once the owner fails its health check", async () => {
+    let isHealthy = true;
+    const fleet = await Fleet.pair(never, { partitions: 1 }, { isHealthy: () => isHealthy });
+    const { range } = await fleet.drain();
+    isHealthy = false;
+    await fleet.until({ b: 1 }, 3_000);
+    expect([fleet.results(), range.signal.aborted]).toEqual([[undefined], true]);
+  });
+});
+
+test("the ranges of a sick owner and of a dead one are not prepared", LONG, async () => {
+  let isHealthy = true;
+  const fleet = await Fleet.pair(never, { partitions: 1 }, { isHealthy: () => isHealthy });
+  isHealthy = false;
+  await fleet.until({ b: 1 }, 10_000);
+  await fleet.kill("a");
+  await fleet.add("c", never);
+  await fleet.kill("b");
+  await fleet.until({ c: 1 }, 5_000);
+  expect(fleet.loads).toEqual([]);
+});
+
+describe("a stop", LONG, () => {
+  test("waits for loads although all that its node has seen were quick", async () => {
+    const fleet = await Fleet.pair(3_000, { partitions: 16 });
+    expect(await fleet.stop()).toBeLessThan(14_000);
+    await fleet.until({ b: 16 });
+    expect(fleet.results()).not.toContain(undefined);
+  });
+
+  test("waits for the first report of a successor that has just joined", async () => {
+    const fleet = await Fleet.pair(undefined, { partitions: 2 });
+    await fleet.run(fleet.node("b").leave());
+    const { ownership } = fleet.client;
+    const send = ownership.reportReadiness;
+    vi.spyOn(ownership, "reportReadiness").mockImplementation(async (report, options) => {
+      if (report.owner.nodeId === "c" && report.incomingMax) await fleet.after(500);
+      // The very first report overtakes the node's session, and so is not taken.
+      const isEarly = report.owner.nodeId === "c" && !report.incomingMax;
+      const owner = { ...report.owner, nodeId: isEarly ? "b" : report.owner.nodeId };
+      return send({ ...report, owner }, options);
+    });
+    await fleet.add("c", 100);
+    await fleet.pass(100);
+    await fleet.stop();
+    await fleet.until({ c: 2 });
+    expect(fleet.results()).toEqual([fleet.loads[0], there(fleet.loads[1])]);
+  });
+
+  test.each([
+    ["flushes nothing", {}, false, 18_000],
+    ["flushes", {}, true, 5_000],
+    ["flushes and has stated its time", { leaveTimeoutMs: 30_000 }, true, 15_000],
+  ])("of a node that %s gives up on them in time", async (_, own, flushes, limitMs) => {
+    const fleet = await Fleet.pair(never, { partitions: 16 }, own);
+    const flushed: unknown[] = [];
+    if (flushes) listen(fleet.node("a"), "releasing", (range) => flushed.push(range));
+    const tookMs = await fleet.stop();
+    expect(tookMs).toBeGreaterThan(limitMs - 1_000);
+    expect(tookMs).toBeLessThan(limitMs + 1_000);
+    await fleet.until({ b: 16 }, 1_000);
+    expect(flushed).toHaveLength(flushes ? 16 : 0);
+    await fleet.pass(1_000);
+    expect(there(fleet.loads[0]).range.signal.aborted).toBe(true);
+  });
+});
