@@ -67,7 +67,14 @@ test("a service that has asked hears incoming, and its id again in acquired", as
   const { held, owner, service, until } = await drainTo("later, Incoming");
   const { preparation, ...body } = await until("incoming");
   const range = owner.ranges()[0]?.rangeId;
-  expect(body).toEqual({ event: "incoming", node: "b", keyspace: "t", range, span: "-" });
+  expect(body).toEqual({
+    event: "incoming",
+    node: "b",
+    keyspace: "t",
+    range,
+    span: "-",
+    epochFloor: "0",
+  });
   held[0]?.end();
   expect((await until("acquired")).prepared).toBe(there(preparation));
   expect(service.heard).toEqual(["reset", "incoming", "acquired"]);

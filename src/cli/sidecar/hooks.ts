@@ -123,9 +123,10 @@ export class Hooks implements RangeParticipant {
     return new IncomingHooks({
       atOnce: this.flushes.atOnce,
       afterEarlier: ({ span }) => this.#queue.run(span, async () => {}),
-      post: async ({ rangeId, signal, span }, preparation) => {
+      post: async ({ epochFloor, rangeId, signal, span }, preparation) => {
         if (process.aborted) throw new Error("the service has restarted");
-        await this.#post("incoming", { range: rangeId, span: spanText(span), preparation }, signal);
+        const fields = { range: rangeId, span: spanText(span), epochFloor: String(epochFloor) };
+        await this.#post("incoming", { ...fields, preparation }, signal);
       },
       // Without a span, the service cannot take this for a range that it has acquired since.
       cancel: (preparation) => this.#deliver("cancelled", { preparation }, process),

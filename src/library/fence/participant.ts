@@ -38,6 +38,8 @@ export interface IncomingRange {
   readonly rangeId: string;
   /** In a hash keyspace the bounds are positions, not keys. */
   readonly span: Span;
+  /** As in `OwnedRange`. It is a constant of the keyspace, and gives no right to write. */
+  readonly epochFloor: number;
   /**
    * Aborts if the listener's result will not be used, also after the listener has returned: the
    * hand-over is off, the range was split or merged, the time is up, or `acquired` has failed.

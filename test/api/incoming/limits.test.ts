@@ -139,6 +139,37 @@ describe("a stop", LONG, () => {
     expect(fleet.results()).toEqual([fleet.loads[0], there(fleet.loads[1])]);
   });
 
+  test("does not queue its ranges at a node that has just returned", async () => {
+    const fleet = new Fleet({ count: 1 });
+    for (const id of "abcd") await fleet.add(id, 3_000);
+    await fleet.create({ partitions: 32, data: "shared" });
+    await fleet.until({ a: 8, b: 8, c: 8, d: 8 }, 60_000);
+    await fleet.run(fleet.node("b").leave());
+    await fleet.add("b", 6_000);
+    await fleet.pass(3_500);
+    fleet.acquired.length = 0;
+    expect(await fleet.stop()).toBeLessThan(7_000);
+    await fleet.pass(60_000);
+    expect(Object.values(fleet.counts()).toSorted((x, y) => x - y)).toEqual([10, 11, 11]);
+    expect(fleet.results()).not.toContain(undefined);
+  });
+
+  test.each(["stop", "drain"] as const)(
+    "or a %s gives a new node a moment to add its listener, if the owner has one",
+    async (how) => {
+      const fleet = await Fleet.pair(undefined, { partitions: 2 });
+      listen(fleet.node("a"), "incoming", never);
+      await fleet.run(fleet.node("b").leave());
+      await fleet.add("c");
+      await fleet.pass(600);
+      void fleet.after(200).then(() => listen(fleet.node("c"), "incoming", () => "state"));
+      if (how === "stop") await fleet.stop();
+      else await fleet.run(fleet.client.ownership.drainNode({ nodeId: "a" }));
+      await fleet.until({ c: 2 });
+      expect(fleet.results()).toEqual(["state", "state"]);
+    },
+  );
+
   test.each([
     ["flushes nothing", {}, false, 18_000],
     ["flushes", {}, true, 5_000],

@@ -14,7 +14,13 @@ describe("a prepared hand-over", LONG, () => {
     const fleet = await Fleet.pair(20_000);
     const load = await fleet.drain();
     const { rangeId, span } = there(fleet.node("a").ranges()[0]);
-    expect(load.range).toEqual({ keyspace: "kv", rangeId, span, signal: load.range.signal });
+    expect(load.range).toEqual({
+      keyspace: "kv",
+      rangeId,
+      span,
+      epochFloor: 0,
+      signal: load.range.signal,
+    });
     listen(fleet.node("a"), "releasing", () =>
       expect(fleet.nowMs - load.atMs).toBeGreaterThan(2e4),
     );
@@ -27,6 +33,17 @@ describe("a prepared hand-over", LONG, () => {
     expect(fleet.results()).toEqual([load]);
     expect([fleet.aborts(), fleet.warnings]).toEqual([[undefined], []]);
     expect(Object.keys(there(fleet.acquired[0]).range)).not.toContain("prepared");
+  });
+
+  test("names the epoch floor of a keyspace that was created again", async () => {
+    const fleet = await Fleet.pair(10);
+    expect((await fleet.cli("keyspace delete kv --yes --force")).stderr).not.toContain("error");
+    await fleet.pass(20_000);
+    await fleet.create({ partitions: 2 });
+    await fleet.until({ a: 1, b: 1 });
+    const { range } = await fleet.drain();
+    expect(range.epochFloor).toBeGreaterThan(0);
+    expect(range.epochFloor).toBe(fleet.node("b").ranges()[0]?.epochFloor);
   });
 
   test("keeps its result through a flush that outlasts the lease", async () => {

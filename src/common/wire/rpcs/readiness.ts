@@ -103,6 +103,7 @@ export interface IncomingAsk {
   readonly span: Span;
   /** How long the load may run. */
   readonly limitMs: number;
+  readonly epochFloor: number;
 }
 
 export interface HandOverAsk {
@@ -135,6 +136,7 @@ const incomingAsk = message<IncomingAsk>({
   keyspace: name,
   span,
   limitMs: uint64(),
+  epochFloor: uint64(),
 });
 const keyspaceReadiness = message<KeyspaceReadiness>({
   keyspace: name,

@@ -160,11 +160,12 @@ export class Incoming {
 
   async #run(job: Job): Promise<void> {
     const { clock, participants, report, stopped, timers, warn } = this.#parts;
-    const { controller, keyspace, limitMs, rangeId, span } = job;
+    const { controller, epochFloor, keyspace, limitMs, rangeId, span } = job;
     const startMs = clock.nowMs();
     job.state = "running";
     this.#runningCount++;
-    const call = participants.prepare({ keyspace, rangeId, span, signal: controller.signal });
+    const { signal } = controller;
+    const call = participants.prepare({ keyspace, rangeId, span, epochFloor, signal });
     const ended = await limited(call, timers, limitMs, stopped);
     const endMs = clock.nowMs();
     const result = ended.kind === "answered" ? ended.value : undefined;

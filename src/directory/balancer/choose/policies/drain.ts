@@ -23,9 +23,10 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
     const rule = node && ruleAgainst(node, keyspace);
     if (node === undefined || rule === undefined || !draft.budget.mayTakeFrom(nodeId)) continue;
     targetsOf ??= bestTargets(keyspace, eligibleNodes(draft.cluster, keyspace));
+    const targetOf = targetChooser(draft, keyspace, node);
     for (const range of some(unservedFirst(draft, keyspace, node), isAtRest)) {
       const targets = targetsOf(range);
-      const to = draft.targetOf(keyspace, range, keyspace.turns?.narrow(node, targets) ?? targets);
+      const to = targetOf(range, keyspace.turns?.narrow(node, targets) ?? targets);
       if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;
       if (draft.budget.intake.admitsDrain(keyspace, range, node, to)) {
         const reason = rule === "draining" ? "drain" : "rules";
@@ -34,6 +35,27 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
         break;
     }
   }
+}
+
+/**
+ * A stop has little time, and the node that has just returned in a rolling deploy is both the
+ * lightest and the busiest. So a range that would queue for an early load goes where one can begin.
+ */
+function targetChooser(
+  draft: Draft,
+  keyspace: KeyspaceView,
+  from: NodeView,
+): (range: RangeView, targets: readonly NodeView[]) => NodeView | undefined {
+  const loadsEarly = (node: NodeView): boolean => fitnessOf(keyspace, node).loadsEarly === true;
+  const hasRoom = (node: NodeView): boolean => draft.budget.intake.hasRoom(keyspace, node);
+  let maySwitch = from.isLeaving === true;
+  return (range, targets) => {
+    const best = draft.targetOf(keyspace, range, targets);
+    if (!maySwitch || best === undefined || !loadsEarly(best) || hasRoom(best)) return best;
+    const free = targets.filter((node) => loadsEarly(node) && hasRoom(node));
+    maySwitch = free.length > 0;
+    return maySwitch ? draft.lightest(keyspace, range, free) : best;
+  };
 }
 
 /** The node's ranges. If it is stopping, those that it cannot serve come before the others. */

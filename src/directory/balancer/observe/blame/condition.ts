@@ -75,9 +75,10 @@ export class Condition {
     const slow = failing.size > 0 ? [...failing.values()].find(({ isSlow }) => isSlow) : undefined;
     const [isServing, why] = [readyCount > 0, sickness?.why || (slow?.why ?? "")];
     const waits = this.#waits();
+    const loadsEarly = freeSlots !== undefined;
     // A plan asks this for every node in every keyspace, and spreading takes ten times as long.
     const as = (state: Fitness["state"], room = 0, trialInMs?: number): Fitness => {
-      return { state, room, isServing, reportAgeMs, why, trialInMs, waits };
+      return { state, room, isServing, reportAgeMs, why, trialInMs, waits, loadsEarly };
     };
     if (sickness !== undefined && nowMs < sickness.trialAtMs) {
       const trialInMs = sickness.trialAtMs === Infinity ? undefined : sickness.trialAtMs - nowMs;
@@ -87,7 +88,7 @@ export class Condition {
     if (sickness !== undefined) return as("onTrial", sickness.trial ? 0 : 1 - incomingCount);
     if (nowMs < this.#steadyAtMs) return as("recovering");
     if (this.orders?.isStalled === true) return as("ready");
-    const least = freeSlots === undefined ? 0 : TUNING.preparedWindow;
+    const least = loadsEarly ? TUNING.preparedWindow : 0;
     const window = Math.max(least, this.#pace.window(readyCount));
     const room = Math.min(window - this.#pace.backlog - incomingCount, freeSlots ?? Infinity);
     return as("ready", isPaced ? room : Infinity);

@@ -105,6 +105,8 @@ export interface Fitness {
   readonly why: string;
   /** undefined: no trial is planned. */
   readonly trialInMs?: number | undefined;
+  /** It loads ranges before their hand-overs. */
+  readonly loadsEarly?: boolean | undefined;
   /** One of its own ranges is overdue, or has waited so long that it may soon be. */
   readonly waits?: "overdue" | "long" | undefined;
 }
@@ -180,6 +182,8 @@ export const READINESS_TUNING = {
   putOffMsMax: 30_000,
   /** The slow start begins with so many ranges at a node that loads them before they come. */
   preparedWindow: 4,
+  /** A node says within this time of opening its session whether it does that. */
+  newNodeMs: 1_000,
   /** Such a load may take this time, or `overdueFactor` times as long as one that has finished. */
   incomingMs: 60_000,
   /** A node with nothing to report may be silent for so long, unless it is summoned. */

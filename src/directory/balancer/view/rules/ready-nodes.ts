@@ -60,6 +60,15 @@ export function takesShare(keyspace: Keyspace, node: Node): boolean {
   return state !== "sick" && state !== "slow" && state !== "isolating";
 }
 
+/**
+ * A new node's first reports can come before its listener is added, or its service has asked for
+ * the hook. It probably runs the same program as the owner, and then it is worth a short wait.
+ */
+function mayYetLoadEarly(keyspace: Keyspace, from: Node, to: NodeView): boolean {
+  if (to.upMs >= TUNING.newNodeMs || fitnessOf(keyspace, to).loadsEarly === true) return false;
+  return fitnessOf(keyspace, from).loadsEarly === true;
+}
+
 /** Whether no change of the range's owner is under way. */
 export function isAtRest({ askedForId, isAccepted, successorId }: RangeView): boolean {
   return isAccepted && successorId === undefined && askedForId === undefined;
@@ -105,7 +114,7 @@ export class Intake {
       (range.failure === undefined && keyspace.isStopPaced?.(from, to) === true);
     const isPaced =
       canWait && range.needsTarget !== true && (state === "ready" || state === "unheard");
-    return !isPaced || this.hasRoom(keyspace, to);
+    return !isPaced || (this.hasRoom(keyspace, to) && !mayYetLoadEarly(keyspace, from, to));
   }
 
   /**

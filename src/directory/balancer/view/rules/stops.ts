@@ -6,13 +6,12 @@
 import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { NodeSource } from "../../observe/health.ts";
 import type { NodeView } from "../cluster.ts";
+import { READINESS_TUNING } from "../../observe/readiness/fitness.ts";
 import { incomingMaxOf } from "../../observe/readiness/incoming.ts";
 import type { Readiness } from "../../observe/readiness/readiness.ts";
 
 /** A node that has taken this long for one range counts as slow to load. */
 const SLOW_LOAD_MS = 500;
-/** A node makes its first report within this time of opening its session. */
-const NEW_MS = 1_000;
 
 /** Whether the ranges that the stopping node serves must wait until the target has room. */
 export function isStopPaced(
@@ -30,11 +29,14 @@ export function isStopPaced(
   const ownMs = from.lastReport.counts.get(keyspace)?.longestLoadMs;
   // A node that has finished no load serves none of its ranges.
   if (ownMs === undefined) return false;
+  // A target that loads early makes no request wait.
   if (incomingMaxOf(readiness, terms, to.nodeId) > 0) return true;
-  // Only its first report tells whether the target loads early, and that is about to come.
+  // The target may be about to report that it does, above all if the owner does so too.
+  const isNew = to.upMs < READINESS_TUNING.newNodeMs;
   const isUnheard = readiness.processes.get(to.nodeId)?.lastReport === undefined;
-  const mayPrepare = to.upMs < NEW_MS || incomingMaxOf(readiness, terms, owner.nodeId) > 0;
-  if (isUnheard && mayPrepare && readiness.isListening(source, to.nodeId)) return true;
+  const isLikely = incomingMaxOf(readiness, terms, owner.nodeId) > 0;
+  const isAwaited = isLikely ? isNew || isUnheard : isNew && isUnheard;
+  if (isAwaited && readiness.isListening(source, to.nodeId)) return true;
   const target = readiness.processes.get(to.nodeId)?.lastReport?.counts.get(keyspace);
   // A target that has loaded nothing yet probably runs the same program as the stopping node.
   return Math.max(ownMs, target?.longestLoadMs ?? 0) >= SLOW_LOAD_MS;

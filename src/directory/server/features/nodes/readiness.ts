@@ -58,8 +58,16 @@ function incomingAsks(shard: ShardState, asks: readonly Ask[]): IncomingAsk[] {
   return asks.flatMap(({ askId, endKey, epoch, preparation, rangeId }) => {
     const slot = shard.rangesById.get(rangeId);
     if (slot === undefined || preparation === undefined) return [];
-    const keyspace = keyspaceOf(shard, slot).terms.name;
+    const { epochFloor, terms } = keyspaceOf(shard, slot);
     const span = { startKey: slot.record.startKey, endKey };
-    return { askId, rangeId, epoch, keyspace, span, limitMs: preparation.limitMs };
+    return {
+      askId,
+      rangeId,
+      epoch,
+      keyspace: terms.name,
+      span,
+      epochFloor,
+      limitMs: preparation.limitMs,
+    };
   });
 }
