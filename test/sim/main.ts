@@ -12,6 +12,7 @@ import { fileURLToPath } from "node:url";
 import { commit } from "../kit/processes/child.ts";
 import { missing, newCoverage } from "./runner/coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
+import { INCOMING_COVERAGE } from "./data/fleet/incoming/rounds.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
 import { TOOL_COVERAGE } from "./data/tools/profile.ts";
 import { HEARTBEAT_COVERAGE } from "./heartbeats/coverage.ts";
@@ -39,6 +40,7 @@ const WHOLE_TIME_SHARE =
 /** What a run of a profile must have met, if it has enough seeds. */
 const DEMANDED: Readonly<Record<string, readonly string[]>> = {
   data: [...MIXED_COVERAGE, ...APP_COVERAGE],
+  fleet: INCOMING_COVERAGE,
   heartbeats: HEARTBEAT_COVERAGE,
   "tool-copies": TOOL_COVERAGE,
 };

@@ -20,6 +20,7 @@ export const PROFILE_FOLDERS = [
   "heartbeats",
   "overload",
   "tool-copies",
+  "fleet",
 ] as const;
 /** The product, and the model of a node that follows the rules of heartbeat.proto. */
 const PATCHED_FOLDERS = ["src/", "test/kit/copying/"];

@@ -35,3 +35,7 @@ export const RIGHT_EXIT = 60;
 export const KEEPS_SERVING = 61;
 export const LIKE_MOVERS = 69;
 export const LOSS_IS_NOT_HIDDEN = 70;
+export const SAME_HAND_OVER = 71;
+export const UNUSED_IS_ABORTED = 72;
+export const FEW_PREPARATIONS = 73;
+export const NOT_HELD_UP = 74;

@@ -1,6 +1,7 @@
 /**
  * The profile of law 44: one event in the life of a fleet, with default settings. The seed chooses
- * the event, and draws the size of the fleet, its timing, and whether the shard's leader dies.
+ * the event, and draws the size of the fleet, its timing, whether the shard's leader dies, and
+ * whether the nodes prepare their ranges (law 54).
  */
 
 import { Prng } from "../../../../src/common/base/prng.ts";
@@ -8,6 +9,7 @@ import { there } from "../../../there.ts";
 import type { Profile } from "../world.ts";
 import { EVENTS } from "./fleet-events.ts";
 import { type FleetCase, FleetRun } from "./fleet-run.ts";
+import { runRounds } from "./incoming/rounds.ts";
 
 export function fleetProfile(seed: number, chosen: Partial<FleetCase> = {}): Profile {
   const prng = Prng.fromSeed(seed + 2 ** 30);
@@ -25,11 +27,17 @@ export function fleetProfile(seed: number, chosen: Partial<FleetCase> = {}): Pro
     isReplicated: prng.chance(0.25) && event.mayReplicate === true,
     isByLoad: prng.chance(0.15) && event.mayBeByLoad === true,
     killsLeader: prng.chance(0.3),
+    prepares: prng.chance(0.6),
+    flushes: prng.chance(0.5),
     ...chosen,
   };
   const copies = drawn.isReplicated ? { replicas: 3, minInSync: 2, copyTimeoutMs: 2_000 } : {};
   return {
     options: { ...copies, noAnswerMs: 2_000, patienceMs: 1_200_000 },
-    run: (world) => new FleetRun(world, drawn).run(event),
+    run: async (world) => {
+      const run = new FleetRun(world, drawn);
+      await run.run(event);
+      if (run.application && !drawn.isReplicated) await runRounds(run, run.application);
+    },
   };
 }

@@ -9,13 +9,14 @@ import { Load } from "../load.ts";
 import type { DataWorld } from "../world.ts";
 import { Availability } from "./availability.ts";
 import { Fleet, type FleetOptions, type Release, SOUND } from "./fleet.ts";
+import { Application, type ApplicationOptions } from "./incoming/application.ts";
 
 /** The reassignment delay, which only a cold start sets. */
 const GATHER_MS = 60_000;
 const WARM_UP_MS = 30_000;
 const DEADLINE_MS = 20_000;
 
-export interface FleetCase extends FleetOptions {
+export interface FleetCase extends FleetOptions, ApplicationOptions {
   readonly name: string;
   readonly nodeCount: number;
   readonly rangeCount: number;
@@ -25,6 +26,8 @@ export interface FleetCase extends FleetOptions {
   readonly killMs: number;
   readonly isByLoad: boolean;
   readonly killsLeader: boolean;
+  /** Most processes have an `incoming` listener. */
+  readonly prepares: boolean;
 }
 
 export interface FleetEvent {
@@ -42,6 +45,8 @@ export class FleetRun {
   readonly case: FleetCase;
   readonly fleet: Fleet;
   readonly availability: Availability;
+  /** undefined: the nodes have no listeners. */
+  readonly application: Application | undefined;
   #load: Load | undefined;
 
   constructor(world: DataWorld, drawn: FleetCase) {
@@ -50,10 +55,16 @@ export class FleetRun {
     this.fleet = new Fleet(world, drawn);
     const keys = Array.from({ length: drawn.rangeCount }, (_, at) => `k${100 + at}`);
     this.availability = new Availability(world, keys);
+    this.application = drawn.prepares ? new Application(world, keys, drawn) : undefined;
+    this.fleet.onJoined = (process, node) => this.application?.attach(process, node);
+  }
+
+  get load(): Load {
+    return there(this.#load);
   }
 
   async run(event: FleetEvent): Promise<void> {
-    const { availability, case: drawn, fleet, world } = this;
+    const { application, availability, case: drawn, fleet, world } = this;
     const { cadastre, events, pacer } = world;
     events.act(drawn.name, JSON.stringify(drawn));
     const keyspace = await pacer.wait(
@@ -64,7 +75,9 @@ export class FleetRun {
         ...(event.gathers === true && { reassignAfterMs: GATHER_MS }),
       }),
     );
-    this.#load = new Load(world, keyspace, await pacer.wait(cadastre.routes(KEYSPACE)));
+    const routes = await pacer.wait(cadastre.routes(KEYSPACE));
+    this.#load = new Load(world, keyspace, routes, application);
+    if (application !== undefined) pacer.inBackground(application.checks.watch());
     const release = event.firstRelease?.(this) ?? SOUND;
     await availability.during(
       Promise.all(Array.from({ length: drawn.nodeCount }, () => fleet.start(release))),
@@ -90,17 +103,24 @@ export class FleetRun {
     must(isSo, FLEET_SETTLES, `the nodes serve ${availability.counts(fleet.ids).join()} ranges`);
   }
 
-  /** Property 54. Clients call all the while. */
-  async withoutFailure(work: () => Promise<void>): Promise<void> {
-    const [{ availability, world }, load] = [this, there(this.#load)];
+  /** Property 54. */
+  withoutFailure(work: () => Promise<void>): Promise<void> {
+    return this.whileCalling(work, (key) => {
+      must(false, NO_FAILED_REQUEST, `a request for ${key} has failed`);
+    });
+  }
+
+  /** Clients call for as long as the work takes. */
+  async whileCalling(work: () => Promise<void>, onFailed?: (key: string) => void): Promise<void> {
+    const { availability, load, world } = this;
     let isOver = false;
     const keepCalling = async (keys: readonly string[]): Promise<void> => {
       while (!isOver) {
-        const key = world.prng.pick(keys);
-        const isAnswered = await (this.case.isReplicated
+        const key = this.#nextKey(keys);
+        const isAnswered = await (this.case.isReplicated || this.case.prepares
           ? load.write("put", key, { deadlineMs: DEADLINE_MS })
           : load.read(key, DEADLINE_MS));
-        must(isAnswered, NO_FAILED_REQUEST, `a request for ${key} has failed`);
+        if (!isAnswered) onFailed?.(key);
         await world.pass(world.between(0, 200));
       }
     };
@@ -128,6 +148,16 @@ export class FleetRun {
       must(this.world.nowMs < endMs, SUSPECT_NAMED, `no ${pattern} in: ${problems.join("; ")}`);
       await this.availability.watch(2_000);
     }
+  }
+
+  /** Half of the calls are for ranges that are being prepared, so that the copies become stale. */
+  #nextKey(keys: readonly string[]): string {
+    const { application, world } = this;
+    const copied = application?.checks.pending.flatMap(({ range }) =>
+      application.keysIn(range.span),
+    );
+    const wanted = keys.filter((key) => copied?.includes(key));
+    return world.prng.pick(wanted.length > 0 && world.prng.chance(0.5) ? wanted : keys);
   }
 
   /** Its successor has seen the same as a follower. The server that restarts has forgotten it. */

@@ -41,6 +41,8 @@ export class Fleet {
   readonly pods = new Map<string, Pod>();
   /** The id of the pod of each crash. */
   readonly crashes: string[] = [];
+  /** Adds the application's listeners to each process. */
+  onJoined: (process: NodeProcess, node: StorageNode) => void = () => {};
   readonly #world: DataWorld;
   readonly #options: FleetOptions;
   #nameCount = 0;
@@ -51,6 +53,7 @@ export class Fleet {
     world.program = async (cadastre, { mover, ...joined }, process) => {
       const data = options.isReplicated && { mover };
       const node = await cadastre.join({ ...joined, ...data, keyspaces: [KEYSPACE] });
+      this.onJoined(process, node);
       world.pacer.inBackground(this.#live(process, node));
       return node;
     };
@@ -69,11 +72,11 @@ export class Fleet {
   }
 
   /** The process leaves, if it runs. */
-  async stop(id: string): Promise<void> {
+  async stop(id: string, timeoutMs?: number): Promise<void> {
     const process = this.#world.processes.get(id);
     this.pods.delete(id);
     this.#world.events.act("clean stop", id);
-    await process?.node?.leave();
+    await process?.node?.leave({ timeoutMs });
     if (process !== undefined) this.#world.strikeNode(id, "killed");
   }
 

@@ -22,6 +22,11 @@ export class Fault {
     this.#wait = wait;
   }
 
+  /** Only a node whose fault needs it prepares its ranges, because that changes its hand-overs. */
+  get needsIncoming(): boolean {
+    return /\.(incoming|cancelled)$/.test(this.#wait?.name ?? "");
+  }
+
   hits(...names: string[]): boolean {
     const isHit = this.isOn && names.includes(this.#wait?.name ?? "");
     if (isHit) this.hitCount++;

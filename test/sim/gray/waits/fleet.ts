@@ -104,6 +104,8 @@ export class Fleet {
       for (const name of ["releasing", "lost", "reshaped"] as const)
         // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
         node.on(name, () => fault.at(`NodeEvents.${name}`, () => {}));
+      // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
+      if (fault.needsIncoming) node.on("incoming", () => fault.at("NodeEvents.incoming", () => 1));
     }
     const write = (context: RequestContext): void => {
       const entries = [{ key: concatBytes(context.position), value: utf8ToBytes("value") }];
@@ -129,6 +131,8 @@ export class Fleet {
   }
 
   #addHooks(node: StorageNode, fault: Fault): void {
+    const headers = fault.needsIncoming ? { "cadastre-events": "incoming" } : {};
+    let incomingCount = 0;
     StorageNode.add(node, (ranges) => {
       const hooks = new Hooks(
         {
@@ -144,10 +148,9 @@ export class Fleet {
           timers: this.#cluster.clock,
           call: (_upstream, _options, body = "") => {
             const { event } = JSON.parse(body) as { event: string };
-            return fault.at(
-              `hook.${event}`,
-              () => ({ statusCode: 200, headers: {} }) as IncomingMessage,
-            );
+            // Every second preparation fails, which brings the hook `cancelled`.
+            const statusCode = event === "incoming" && incomingCount++ % 2 === 0 ? 500 : 200;
+            return fault.at(`hook.${event}`, () => ({ statusCode, headers }) as IncomingMessage);
           },
         },
         ranges,
@@ -168,6 +171,8 @@ export class Fleet {
       await fault.at("WorkFunction", () => {});
     };
     const worker = await this.connect(fault).work(KEYSPACE, run, options);
+    // oxlint-disable-next-line typescript/no-misused-promises -- A worker awaits its listeners.
+    if (fault.needsIncoming) worker.on("incoming", () => fault.at("NodeEvents.incoming", () => 1));
     worker.on("warning", ({ message }) => void this.warnings.push(`${options.id}: ${message}`));
     this.serves.set(options.id, async (key) =>
       [...running].some(({ range }) => spanContains(range.span, key)),

@@ -24,6 +24,8 @@ export interface Point {
 
 export const LEASE_MS = 10_000;
 const USUAL_MS = 3 * LEASE_MS;
+/** One look of the scene, which may meet an ordinary hand-over. */
+const HAND_OVER_MS = 2_000;
 /** The minute of law 50, the wait for other nodes' reports, and a lease. */
 const ACCEPTANCE = { withinMs: 85_000, step: "accepted" };
 const LOAD = { withinMs: 320_000, step: "listener" };
@@ -37,6 +39,10 @@ const STORES = ["copies", "sole"] as const;
 const CALLS = ["renew", "accept", "release", "reportReadiness", "watch", "listKeyspaces", "all"];
 
 export const POINTS: readonly Point[] = [
+  // The owner serves while its successor prepares, so these must interrupt no key.
+  { name: "NodeEvents.incoming", kinds: ["node", "worker"], withinMs: HAND_OVER_MS },
+  { name: "hook.incoming", kinds: ["sidecar"], withinMs: HAND_OVER_MS },
+  { name: "hook.cancelled", kinds: ["sidecar"], withinMs: HAND_OVER_MS },
   { name: "NodeEvents.acquired", kinds: ["node", ...STORES], ...LOAD },
   { name: "NodeEvents.releasing", kinds: ["node", "copies"] },
   { name: "NodeEvents.lost", kinds: ["node"], ...LOAD },
