@@ -38,7 +38,7 @@ export interface Sizes {
   readonly largeRanges: number;
   /** The ranges of a keyspace whose nodes replicate their data. */
   readonly replicatedRanges: number;
-  /** The nodes that `deploy` restarts, at most six. */
+  /** The nodes that `deploy` and `deploy-warm` restart, at most six. */
   readonly deployedNodes: number;
   /** The real nodes of the larger fleet. The smaller has a tenth. */
   readonly fleetNodes: number;

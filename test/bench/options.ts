@@ -12,6 +12,7 @@ import { limitedFleets, limitedIdle } from "./fleet/limited/scenario.ts";
 import { type Fault, FAULTS } from "./fleet/limited/trials.ts";
 import { fleet } from "./fleet/scenario.ts";
 import { deploy } from "./outages/deploy.ts";
+import { deployWarm } from "./outages/warm/scenario.ts";
 import { failover } from "./outages/failover.ts";
 import { grayFailures } from "./outages/gray/scenario.ts";
 import { guardCheck } from "./leases/guard-check.ts";
@@ -71,6 +72,7 @@ export const SCENARIOS: readonly Scenario[] = [
   serviceFailover,
   nodeDrain,
   deploy,
+  deployWarm,
   movePause,
   replicatedWrites,
   rollingRestart,
