@@ -1,5 +1,5 @@
 /**
- * A rolling deploy of nodes that take seconds to load a range, in two fleets at once: one with an
+ * A rolling deploy of nodes that take seconds to load a range, in two fleets: one with an
  * `incoming` listener, and one without. Requests are sent at a fixed rate whatever the answers, so
  * a range that stalls counts with every request that it keeps waiting.
  */
@@ -45,11 +45,11 @@ export const deployWarm: Scenario = {
     },
   ],
   async runAlone(setting) {
-    // Each has its own cluster. Both must have ended before a failure starts the cleanups.
-    const deploys = [
-      deployOnNewCluster(setting, true),
-      deployOnNewCluster(setting, false),
-    ] as const;
+    // The fleets start together, but are measured in turn: the retries of requests that wait for
+    // the one would delay the requests to the other.
+    const first = deployOnNewCluster(setting, true, Promise.resolve());
+    const deploys = [first, deployOnNewCluster(setting, false, first)] as const;
+    // Both must have ended before a failure starts the cleanups.
     await Promise.allSettled(deploys);
     const [warm, cold] = await Promise.all(deploys);
     return warm.map(({ note, ours }, at) => {
@@ -64,7 +64,11 @@ interface Read {
   readonly isServed: boolean;
 }
 
-function deployOnNewCluster(setting: Setting, isWarm: boolean): Promise<readonly Finding[]> {
+function deployOnNewCluster(
+  setting: Setting,
+  isWarm: boolean,
+  turn: Promise<unknown>,
+): Promise<readonly Finding[]> {
   const { deployedNodes, settleMs } = setting.sizes;
   const ids = ["a", "b", "c", "d", "e", "f"].slice(0, deployedNodes);
   const ranges = RANGES_PER_NODE * ids.length;
@@ -72,7 +76,7 @@ function deployOnNewCluster(setting: Setting, isWarm: boolean): Promise<readonly
   return withContestants(
     { ...setting, withRelease: false },
     (one) => LoadingFleet.start(setting, one, shape),
-    ([fleet]) => measure(there(fleet), setting).finally(() => fleet?.kill()),
+    ([fleet]) => turn.then(() => measure(there(fleet), setting)).finally(() => fleet?.kill()),
   );
 }
 
