@@ -2,7 +2,7 @@
 // the commands of their page, on other ports. npm needs its registry or a warm cache.
 import { exec } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
@@ -38,7 +38,8 @@ beforeAll(async () => {
   const tarball = await shell(ROOT, `npm pack --silent --pack-destination "${app}"`);
   writeFileSync(path.join(app, "package.json"), "{}");
   const pins = JSON.parse(read("package.json")) as { devDependencies: Record<string, string> };
-  const setup = SETUP.replace(/\b(express|ws|pg)\b/g, (it) => `${it}@${pins.devDependencies[it]}`);
+  const packages = /\b(express|ws|pg|node-sqlite3-wasm)\b/g;
+  const setup = SETUP.replace(packages, (it) => `${it}@${pins.devDependencies[it]}`);
   folder = await shell(app, `{ npm install ./${tarball}\n${setup}\n} >&2\npwd`);
 }, INSTALL_TIMEOUT_MS);
 
@@ -66,7 +67,7 @@ function type(command: string, env: Record<string, string> = {}): Instance {
     env: { CADASTRE_ENDPOINTS: cluster.endpoints.join(), ...env },
   });
   onTestFinished(() => void (isAlive(-running.pid) && process.kill(-running.pid, "SIGKILL")));
-  return { ...running, argument: there(/(?<=:)\d+|\S+$/.exec(command)?.[0]) };
+  return { ...running, argument: there(/(?<=[: ])\d{4,5}\b|\S+$/.exec(command)?.[0]) };
 }
 
 async function serve(command: string): Promise<Instance> {
@@ -91,7 +92,7 @@ async function stop(instance: Instance, how: "SIGINT" | "SIGTERM"): Promise<unkn
 test("the tarball has the examples of the page, and each single file is under 60 lines", () => {
   const files = readdirSync(folder).filter((file) => /\.(mjs|py)$/.test(file));
   const named = new Set(BLOCKS.map((body) => /\S+\.(mjs|py)/.exec(body)?.[0]));
-  expect(named).toEqual(new Set([...files, "agent.py"]));
+  expect(named).toEqual(new Set([...files, "agent.py", "sqlite-tenants/server.mjs"]));
   const redisFiles = (from: string) =>
     readdirSync(path.join(from, "redis-node")).filter((file) => file.endsWith(".py"));
   expect(redisFiles(folder)).toEqual(redisFiles(path.join(ROOT, "docs/examples")));
@@ -123,6 +124,19 @@ test.each([
   const after = await ask(b);
   expect(after.servedBy).toContain(b.argument);
   expect(after.epoch).toBeGreaterThan(before.epoch);
+  expect(await stop(b, "SIGTERM")).toBe(0);
+});
+
+test("sqlite-tenants keeps a note through a stop, for which the next owner prepares", async () => {
+  mkdirSync(path.join(folder, "shared"));
+  const [first, second, curl] = await commandsOf("sqlite-tenants/server.mjs");
+  const a = await serve(first);
+  await shell(folder, `${curl.replace(/:\d+/, `:${a.argument}`)} --fail-with-body --noproxy '*'`);
+  const b = await serve(second);
+  expect(await stop(a, "SIGINT")).toBe(0);
+  const notes = await call(`http://127.0.0.1:${b.argument}/tenants/acme/notes`);
+  expect(notes).toEqual({ outcome: "200", body: '["hello"]' });
+  await b.says("1 tenants, 1 prepared");
   expect(await stop(b, "SIGTERM")).toBe(0);
 });
 
