@@ -21,7 +21,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/library/fence src/library/node src/library/replication src/library/work src/testing
       test/sim test/invariants`,
     tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
-      sim/gray/overload/mutants sim/heartbeats/mutants sim/data/tools/mutants week`,
+      sim/gray/overload/mutants sim/heartbeats/mutants sim/data/tools/mutants
+      sim/data/fleet/mutants week`,
     hasSeeds: true,
   },
   {
@@ -138,6 +139,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `docs/examples proto src/directory/server/features/heartbeat
       src/directory/machine/shard/moves test/integration/foreign`,
     tests: "integration/foreign/redis/faults integration/foreign/redis/operations",
+  },
+  {
+    sources: `docs/examples/sqlite-tenants src/directory/balancer src/library/node
+      src/library/proxy`,
+    tests: "integration/sqlite-tenants",
   },
   {
     sources: "src/directory/balancer src/directory/server/features",
