@@ -158,9 +158,9 @@ export class Runs implements RangeParticipant {
         return;
       } catch (thrown) {
         const error = toError(thrown);
-        discardPrepared(range);
         if (!isStopping() || error.name !== "AbortError") warn(error);
         if (isStopping()) return;
+        discardPrepared(range);
         const isLast = retry.failures + 1 >= FAILURES_MAX;
         const why = isLast ? `its worker threw: ${error.message}` : undefined;
         this.#provingMs = Math.min(STEADY_MS, RECOVERY_MS + 1.5 * (clock.nowMs() - startMs));

@@ -4,59 +4,70 @@ import type { IncomingRange } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import { Fleet, listen, LONG, never } from "./fleet.ts";
 
-const untilAborted = ({ signal }: IncomingRange): Promise<unknown> =>
-  new Promise((resolve) => (signal.onabort = resolve));
+const failure = (): Promise<never> => Promise.reject(new Error("no snapshot"));
 
 describe("a drain", LONG, () => {
   test.each([
-    [59_000, true],
-    [61_000, false],
-  ])("waits a minute for a load: one of %i ms is used: %s", async (loadMs, isUsed) => {
+    [299_000, true],
+    [301_000, false],
+  ])("waits five minutes for a load: one of %i ms is used: %s", async (loadMs, isUsed) => {
     const fleet = await Fleet.pair(loadMs);
     const load = await fleet.drain();
-    await fleet.until({ b: 1 }, 61_000);
+    await fleet.until({ b: 1 }, 301_000);
     expect(fleet.results()).toEqual([isUsed ? load : undefined]);
     expect(fleet.aborts()).toEqual([isUsed ? undefined : "the time to prepare the range is up"]);
-    expect(fleet.warnings.join()).toMatch(isUsed ? /^$/ : /has not returned in 60000 ms/);
+    expect(fleet.warnings.join()).toMatch(isUsed ? /^$/ : /has not returned in 300000 ms/);
   });
 
   test("waits four times as long as the longest load, which includes its early part", async () => {
-    let loadMs = 50_000;
+    let loadMs = 100_000;
     const fleet = await Fleet.pair(() => fleet.after(loadMs).then(() => loadMs));
     await fleet.drain();
-    await fleet.until({ b: 1 }, 60_000);
-    loadMs = 190_000;
+    await fleet.until({ b: 1 }, 110_000);
+    loadMs = 390_000;
     await fleet.add("c", loadMs);
     await fleet.pass(1_000);
     await fleet.run(fleet.client.ownership.drainNode({ nodeId: "b" }));
-    await fleet.until({ c: 1 }, 200_000);
-    expect(fleet.results()).toEqual([50_000, fleet.loads[1]]);
+    await fleet.until({ c: 1 }, 400_000);
+    expect(fleet.results()).toEqual([100_000, fleet.loads[1]]);
   });
 
   test.each([
-    ["ignores its signal", never],
-    ["ends at its signal", untilAborted],
-  ])("of many ranges loses one minute to a listener that hangs and %s", async (_, load) => {
-    const fleet = await Fleet.pair(load, { partitions: 100 });
+    ["hangs", never, 300_000],
+    ["fails slowly", undefined, 10_000],
+  ])("of many ranges is delayed once by a listener that always %s", async (_, own, delayMs) => {
+    const load = own ?? (() => fleet.after(delayMs).then(failure));
+    const fleet: Fleet = await Fleet.pair(load, { partitions: 100, leaseMs: 60_000 });
     await fleet.drain();
-    await fleet.until({ b: 100 }, 65_000);
+    await fleet.until({ b: 100 }, delayMs + 5_000);
     expect(fleet.loads).toHaveLength(4);
-    await fleet.pass(300_000);
     await fleet.undrain("a");
     await fleet.run(fleet.client.ownership.drainNode({ nodeId: "b" }));
     await fleet.until({ a: 100 });
     await fleet.undrain("b");
+    // After its pause the node tries again, unless its four listeners are still running.
+    await fleet.pass(10 * delayMs);
     await fleet.drain();
-    // The node tries again, unless its four listeners are still running.
-    await fleet.until({ b: 100 }, load === never ? 5_000 : 65_000);
-    expect(fleet.loads).toHaveLength(load === never ? 4 : 8);
+    await fleet.until({ b: 100 }, 15_000);
+    expect(fleet.loads).toHaveLength(own === never ? 4 : 8);
+  });
+
+  test("goes on preparing after three slow failures", async () => {
+    const load = () =>
+      fleet.loads.length <= 3
+        ? fleet.after(11_000).then(failure)
+        : fleet.after(15_000).then(() => 1);
+    const fleet: Fleet = await Fleet.pair(load, { partitions: 8 });
+    await fleet.drain();
+    await fleet.until({ b: 8 }, 60_000);
+    expect(fleet.results().filter((one) => one === 1)).toHaveLength(5);
   });
 
   test("goes on preparing while only one range hangs", async () => {
     const load = () => (fleet.loads.length === 1 ? never() : fleet.after(10_000).then(() => 1));
     const fleet: Fleet = await Fleet.pair(load, { partitions: 31 });
     await fleet.drain();
-    await fleet.until({ b: 31 }, 120_000);
+    await fleet.until({ b: 31 }, 310_000);
     expect(fleet.results().filter((one) => one === 1)).toHaveLength(30);
   });
 
@@ -68,7 +79,7 @@ describe("a drain", LONG, () => {
       send({ ...report, preparedAskIds: undefined }, options),
     );
     await fleet.drain();
-    await fleet.pass(235_000);
+    await fleet.pass(595_000);
     expect(fleet.counts()).toEqual({ a: 1 });
     await fleet.until({ b: 1 }, 10_000);
   });
@@ -110,6 +121,60 @@ test("the ranges of a sick owner and of a dead one are not prepared", LONG, asyn
   await fleet.kill("b");
   await fleet.until({ c: 1 }, 5_000);
   expect(fleet.loads).toEqual([]);
+});
+
+test("a hand-over that is put off does not keep its successor loading", LONG, async () => {
+  const fleet = await Fleet.pair(3_000, { partitions: 2 });
+  for (const { epoch, span } of fleet.node("a").ranges()) {
+    const claim = {
+      keyspace: "kv",
+      key: span.startKey,
+      epoch,
+      operationId: `op-${span.endKey?.[0]}`,
+    };
+    void fleet.node("a").run(claim, never, { isPosition: true });
+  }
+  await fleet.advise(false);
+  await fleet.pass(45_000);
+  expect([fleet.counts(), fleet.loads.length]).toEqual([{ a: 2 }, 2]);
+  await fleet.pass(20_000);
+  expect(fleet.loads.length).toBeGreaterThan(2);
+});
+
+test.each(["drain", "join"])("a range whose load kills is parked after a %s", LONG, async (how) => {
+  const fleet = new Fleet({ count: 1 });
+  let [poisonId, crashCount] = ["", 0];
+  const start = async (id: string): Promise<void> => {
+    const node = await fleet.cadastre.join({ id, address: `${id}:1`, dataDir: id });
+    fleet.nodes.set(id, node);
+    const load = async ({ rangeId }: Pick<IncomingRange, "rangeId">): Promise<unknown> => {
+      if (id === "new") poisonId ||= rangeId;
+      await fleet.after(200);
+      if (rangeId !== poisonId || !fleet.nodes.delete(id)) return "state";
+      crashCount++;
+      await node.abandon();
+      return fleet.after(2_000).then(() => start(id));
+    };
+    listen(node, "incoming", load);
+    listen(node, "acquired", (range) => range.prepared ?? load(range));
+  };
+  for (const id of "abcde") await fleet.run(start(id));
+  await fleet.create({ partitions: 30, data: "shared" });
+  await fleet.pass(30_000);
+  if (how === "join") await fleet.run(start("new"));
+  else {
+    poisonId = there(fleet.node("a").ranges()[0]).rangeId;
+    await fleet.run(fleet.client.ownership.drainNode({ nodeId: "a" }));
+  }
+  await fleet.pass(400_000);
+  // A node is emptied for each trial of the range, so the look comes soon after one.
+  const earlierCount = crashCount;
+  await fleet.cluster.until(() => crashCount > earlierCount, 400_000);
+  await fleet.pass(20_000);
+  const why = await fleet.run(fleet.client.ownership.explainRange({ rangeId: poisonId }));
+  expect(why.reason).toBe("parked");
+  expect(Object.values(fleet.counts()).reduce((a, b) => a + b)).toBe(29);
+  expect(crashCount).toBeLessThan(20);
 });
 
 describe("a stop", LONG, () => {

@@ -253,18 +253,27 @@ describe("a worker", LONG, () => {
     const a = await start("a");
     await fleet.cluster.until(() => calls.length === 2);
     await fleet.advise(true);
-    await start("b");
+    const b = await start("b");
     await fleet.pass(1_000);
     calls.length = 0;
     await fleet.run(a.leave());
     await fleet.pass(5_000);
-    return { calls, signals };
+    return { b, calls, fleet, signals };
   }
 
   test("that stops goes on working until its successor has loaded", async () => {
     const { calls, signals } = await workers();
     expect(calls.slice(0, 2)).toEqual(["b has loaded", "b has loaded"]);
     expect(calls.filter((call) => call === "b starts with state")).toHaveLength(2);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([false, false]);
+  });
+
+  test("whose function is interrupted by its stop has used the result", async () => {
+    const { fleet, signals, b } = await workers(async ({ stopping }) => {
+      await new Promise((resolve) => stopping.addEventListener("abort", resolve));
+      stopping.throwIfAborted();
+    });
+    await fleet.run(b.leave());
     expect(signals.map(({ aborted }) => aborted)).toEqual([false, false]);
   });
 

@@ -89,6 +89,23 @@ test.each<[string, (reply: FastifyReply, work: Promise<unknown>) => Promise<unkn
   expect((await repeat).body).toBe("again");
 });
 
+test("Express gets no request whose caller has just left, because it would skip the body", async () => {
+  const [world, port] = [await realWorld(), await listen()];
+  const node = await world.join("a", { address: port.address });
+  const bodies: unknown[] = [];
+  await FRAMEWORKS.Express(node, port.server, async ({ body }) => bodies.push(body));
+  await world.grant(node);
+  const post = { ...POST, headers: { ...POST.headers, "cadastre-operation": "op" } };
+  // Node has read the caller's FIN, and `close` has yet to follow.
+  port.server.prependOnceListener("request", ({ socket }) => {
+    Object.defineProperties(socket, { readable: { value: false }, writable: { value: false } });
+    setImmediate(() => socket.destroy());
+  });
+  await send(port, "/t/apple", post).catch(() => {});
+  expect((await send(port, "/t/apple", post)).status).toBe(200);
+  expect(bodies).toEqual([{ n: 1 }]);
+});
+
 test("a body parser in front is reported, also at the owner", async () => {
   const { node } = await World.withNode();
   const warnings: string[] = [];

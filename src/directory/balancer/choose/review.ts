@@ -17,7 +17,7 @@ import {
 } from "../view/read-cluster.ts";
 import { type Ask, isOptional } from "../observe/readiness/asks.ts";
 import type { Readiness } from "../observe/readiness/readiness.ts";
-import { judgePreparation } from "../view/rules/preparations.ts";
+import { judgePreparation, notePreparationOff } from "../view/rules/preparations.ts";
 import { takesShare } from "../view/rules/ready-nodes.ts";
 import { muteAfterMs } from "../observe/readiness/fitness.ts";
 
@@ -67,17 +67,20 @@ function check(source: LeaderSource, cluster: ClusterView, ask: Ask): NodeView |
   const copying = shard.moves.active.get(ask.rangeId);
   if (copying && (isOptional(ask) || copying.cause !== "repair")) return callOff();
   const to = fitTarget(cluster, keyspace, range, ask);
-  ask.to = to;
   if (ask.state === "preparing") {
     const next = to && judgePreparation(source, { cluster, keyspace, range, to }, ask);
     // The owner knows nothing of the ask, so the next plan can begin afresh, at its own pace.
-    if (next === undefined || next === "callOff") return callOff();
+    if (next === undefined || next === "callOff") {
+      if (ask.to !== undefined) notePreparationOff(source, cluster, ask, ask.to);
+      return callOff();
+    }
     if (next === "wait") return undefined;
     if (next === "skip") ask.preparation = undefined;
     ask.state = "waiting";
     ask.heardAtMs = nowMs;
     readiness.summon(ask.ownerId, nowMs);
   }
+  ask.to = to;
   if (to === undefined) {
     return isOptional(ask) || nowMs - ask.fitAtMs > RETARGET_MS ? callOff() : undefined;
   }

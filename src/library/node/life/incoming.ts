@@ -25,17 +25,17 @@ const ASKED_MAX = 256;
 const CALL_OFF_MS = 1_000;
 /** Once the watch has shown it, this node has yet to accept the range and renew its lease. */
 const ACCEPT_MS = 60_000;
-/** A failure that takes so long holds up a drain, unless other loads succeed meanwhile. */
+/** A whole round of failures that take so long has held up a drain for nothing. */
 const SLOW_FAILURE_MS = 10_000;
-/** After such a failure the node prepares nothing for this time. */
-const PAUSE_MS = 300_000;
+/** The node then prepares nothing for so many times as long as the last of them took. */
+const PAUSE_FACTOR = 10;
 
 export interface IncomingParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly stopped: AbortSignal;
   readonly participants: Pick<Participants, "canPrepare" | "prepare">;
-  readonly ranges: () => Pick<RangeTable, "losing" | "within">;
+  readonly ranges: () => Pick<RangeTable, "get" | "losing" | "within">;
   /** Has the node report to one shard at once, or to all. */
   readonly report: (group?: number) => void;
   readonly warn: (error: unknown) => void;
@@ -60,7 +60,9 @@ export class Incoming {
   #runningCount = 0;
   /** The running listeners whose time is up. */
   #hungCount = 0;
-  #lastSuccess = { tookMs: Infinity, endMs: -Infinity };
+  /** How long the last load took that succeeded, and how many have failed slowly since. */
+  #lastLoadMs = Infinity;
+  #slowFailureCount = 0;
   #pausedUntilMs = -Infinity;
 
   constructor(parts: IncomingParts) {
@@ -74,7 +76,7 @@ export class Incoming {
   report(group: number): Pick<ReportReadinessRequest, "incomingMax" | "preparedAskIds"> {
     const { clock, participants } = this.#parts;
     const isPaused = this.#hungCount === RUNNING_MAX || clock.nowMs() < this.#pausedUntilMs;
-    const queued = Math.floor((RUNNING_MAX * QUEUE_MS) / Math.max(1, this.#lastSuccess.tookMs));
+    const queued = Math.floor((RUNNING_MAX * QUEUE_MS) / Math.max(1, this.#lastLoadMs));
     const max = Math.min(ASKED_MAX, Math.max(RUNNING_MAX, queued));
     const ids = [...this.#jobs.values()].flatMap(({ askId, cancelTimer, state, ...job }) => {
       const isDone = state === "prepared" || state === "over";
@@ -121,8 +123,9 @@ export class Incoming {
 
   #awaitGrant(job: Job, waitedMs = 0): () => void {
     return this.#parts.timers.after(CALL_OFF_MS, () => {
-      const isComing = job.state === "prepared" && job.grantedEpoch && waitedMs < ACCEPT_MS;
-      if (isComing) job.cancelTimer = this.#awaitGrant(job, waitedMs + CALL_OFF_MS);
+      const isGranted = job.grantedEpoch !== undefined && this.#parts.ranges().get(job.rangeId);
+      if (job.state === "prepared" && isGranted && waitedMs < ACCEPT_MS)
+        job.cancelTimer = this.#awaitGrant(job, waitedMs + CALL_OFF_MS);
       else this.#forget(job, "the hand-over was called off");
     });
   }
@@ -167,14 +170,15 @@ export class Incoming {
     const { signal } = controller;
     const call = participants.prepare({ keyspace, rangeId, span, epochFloor, signal });
     const ended = await limited(call, timers, limitMs, stopped);
-    const endMs = clock.nowMs();
+    const tookMs = clock.nowMs() - startMs;
     const result = ended.kind === "answered" ? ended.value : undefined;
     if (job.state === "running" && result !== undefined) {
-      this.#lastSuccess = { tookMs: endMs - startMs, endMs };
-      Object.assign(job, { state: "prepared", value: result.value, tookMs: endMs - startMs });
+      this.#lastLoadMs = tookMs;
+      this.#slowFailureCount = 0;
+      Object.assign(job, { state: "prepared", value: result.value, tookMs });
     } else if (job.state === "running") {
-      if (endMs - startMs >= SLOW_FAILURE_MS && this.#lastSuccess.endMs <= startMs)
-        this.#pausedUntilMs = endMs + PAUSE_MS;
+      if (tookMs >= SLOW_FAILURE_MS && ++this.#slowFailureCount % RUNNING_MAX === 0)
+        this.#pausedUntilMs = clock.nowMs() + PAUSE_FACTOR * tookMs;
       const isLate = ended.kind === "timedOut";
       const what = `an incoming listener for range ${rangeId} has not returned in ${limitMs} ms`;
       if (isLate) warn(new Error(`${what}, so the hand-over goes ahead; find out what it awaits`));

@@ -31,6 +31,9 @@ const HEADER_SETTERS = [
 export function applicationService(warn: (error: unknown) => void): Service {
   return {
     canTake: ({ body, next }) => next !== undefined && body?.isTouched !== true,
+    // `close` comes a moment after the caller's FIN. In between, Express's parsers take the body
+    // for read, and the route would run without it.
+    isSpoilt: ({ request: { socket } }) => socket?.readable === false && socket.writable === false,
     send: (call, options) => {
       const { body, next, request } = call;
       call.next = undefined;

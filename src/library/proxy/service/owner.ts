@@ -6,6 +6,7 @@
 import { failed, type Result } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import { type CheckedClaim, keyToHeader } from "../../claim.ts";
+import { localRefusal } from "../../client/errors.ts";
 import { isReadMethod } from "../../http/answer.ts";
 import { isDenial } from "../../http/caller.ts";
 import type { Operations, ProxiedOperation } from "../../node/operations.ts";
@@ -68,6 +69,11 @@ export class Owner {
         claim,
         { isStreamed: true, readOnly, scope, caller, arrivedAtMs, isAbandoned, mayWait },
         async (admitted) => {
+          if (this.service.isSpoilt?.(call) === true) {
+            admitted.finish();
+            call.close();
+            return failed(localRefusal("TRANSIENT", "the caller has left"));
+          }
           call.ownerId = this.nodeId;
           let endExemption: (() => void) | undefined;
           const onLongPoll = (): void => void (endExemption ??= path.exemptLongPoll(arrival));

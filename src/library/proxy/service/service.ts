@@ -9,6 +9,8 @@ import type { UpstreamRequest, UpstreamOptions } from "../upstream-request.ts";
 export interface Service {
   /** False: the call must come in again through this node's own address. */
   canTake(call: Call): boolean;
+  /** The caller has left, and the service would misread what remains of its request. */
+  isSpoilt?(call: Call): boolean;
   /** The upstream request finishes the admitted request. */
   send(call: Call, options: UpstreamOptions): Pick<UpstreamRequest, "outcome">;
 }

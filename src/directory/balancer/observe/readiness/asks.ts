@@ -44,7 +44,8 @@ export interface Preparation {
   readonly sinceMs: number;
   /** How long the target's load may run. */
   readonly limitMs: number;
-  isDone: boolean;
+  /** undefined: it has not ended. */
+  tookMs: number | undefined;
 }
 
 interface PutOff extends Pick<Ask, "epoch" | "keyspaceId"> {
@@ -65,6 +66,8 @@ export class Asks {
   readonly standing: Map<string, Ask> = new Map();
   /** By range id: when its recorded successor was found withdrawn. */
   readonly withdrawnAtMs: Map<string, number> = new Map();
+  /** By range id: how many targets have died while they loaded it, and when the last one did. */
+  readonly deaths: Map<string, { readonly count: number; readonly atMs: number }> = new Map();
   readonly #putOff = new Map<string, PutOff>();
   /** By node: when an answer last listed an ask. */
   readonly #listedAtMs = new Map<string, number>();
@@ -126,8 +129,9 @@ export class Asks {
     const ids = new Set(preparedAskIds);
     let hasNews = false;
     for (const { askId, preparation } of this.incomingAt(owner.nodeId)) {
-      if (preparation?.isDone !== false || !ids.has(askId)) continue;
-      preparation.isDone = true;
+      if (preparation === undefined || preparation.tookMs !== undefined) continue;
+      if (!ids.has(askId)) continue;
+      preparation.tookMs = nowMs - preparation.sinceMs;
       hasNews = true;
     }
     // The next plan may have further ranges for the node.
@@ -165,11 +169,13 @@ export class Asks {
   }
 
   /** Ends the ask. Only optional hand-overs wait for the delay. */
-  putOff({ epoch, keyspaceId, rangeId }: Ask, nowMs: number): void {
+  putOff({ epoch, keyspaceId, preparation, rangeId }: Ask, nowMs: number): void {
     const last = this.#putOff.get(rangeId);
     const delayMs =
       last?.epoch === epoch ? Math.min(TUNING.putOffMsMax, 2 * last.delayMs) : TUNING.putOffMs;
-    this.#putOff.set(rangeId, { epoch, keyspaceId, delayMs, untilMs: nowMs + delayMs });
+    // The next try repeats the target's load.
+    const untilMs = nowMs + Math.max(delayMs, TUNING.trialCostFactor * (preparation?.tookMs ?? 0));
+    this.#putOff.set(rangeId, { epoch, keyspaceId, delayMs, untilMs });
     this.standing.delete(rangeId);
   }
 
@@ -190,6 +196,9 @@ export class Asks {
   }
 
   prune(nowMs: number): void {
+    for (const [rangeId, { atMs }] of this.deaths) {
+      if (nowMs - atMs > TUNING.memoryMs) this.deaths.delete(rangeId);
+    }
     for (const nodeId of this.#incoming.keys()) this.incomingAt(nodeId);
     for (const [rangeId, atMs] of this.withdrawnAtMs) {
       if (nowMs - atMs >= WITHDRAWN_MS) this.withdrawnAtMs.delete(rangeId);

@@ -184,8 +184,6 @@ export const READINESS_TUNING = {
   preparedWindow: 4,
   /** A node says within this time of opening its session whether it does that. */
   newNodeMs: 1_000,
-  /** Such a load may take this time, or `overdueFactor` times as long as one that has finished. */
-  incomingMs: 60_000,
   /** A node with nothing to report may be silent for so long, unless it is summoned. */
   restMs: 60_000,
 } as const;

@@ -22,8 +22,8 @@ const ASSUMED_STOP_MS = 10_000;
 /** A drain is called off if no listener has returned by then. */
 const DRAIN_MS = 15_000;
 const RECOVERY_MS = 60_000;
-/** A listener that hangs costs a minute, and then its node prepares nothing for five. */
-const SETTLE_MS = 300_000;
+/** A listener that hangs costs five minutes, and after four its node stops preparing. */
+const SETTLE_MS = 1_260_000;
 
 /** What a long run of the profile must have met. */
 export const INCOMING_COVERAGE: readonly string[] = [
@@ -125,6 +125,6 @@ async function demandSettled(run: FleetRun, { checks }: Application): Promise<vo
   const isEven = (): boolean =>
     run.case.isByLoad || Math.max(...counts()) - Math.min(...counts()) <= 1;
   await availability.watch(SETTLE_MS, () => isEven() && checks.isAtRest);
-  must(isEven(), NOT_HELD_UP, `after five minutes the nodes own ${counts().join()} ranges`);
+  must(isEven(), NOT_HELD_UP, `after 21 minutes the nodes own ${counts().join()} ranges`);
   checks.demandRest();
 }
