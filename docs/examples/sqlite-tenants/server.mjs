@@ -17,7 +17,7 @@ const local = `${id}.local`;
 
 const cadastre = connect(process.env.CADASTRE_ENDPOINTS || "127.0.0.1:7400");
 const { hashFunction } = await cadastre.ensureKeyspace("notes", { data: "shared", wait: true });
-// A stop waits this long for the next owners to load. Let your supervisor allow 10 s more.
+// A stop waits almost this long for the next owners to load. A supervisor must allow 10 s more.
 const leaveTimeoutMs = 60_000;
 const node = await cadastre.join({ id, address, keyspaces: ["notes"], leaveTimeoutMs, wait: true });
 rmSync(local, { recursive: true, force: true }); // The local files are only a cache.
@@ -88,7 +88,7 @@ async function listNotes(tenant, epoch, request, response) {
 }
 
 async function addNote(tenant, epoch, { body, cadastre: { operationId } }, response) {
-  // Express gives no body if the caller has just left, and this SQLite cuts a text off at a NUL.
+  // Express gives no body for a POST without one, and this SQLite cuts a text off at a NUL.
   if (body === undefined || body.includes("\0")) return response.status(400).send("send text\n");
   // The operation id is unique in the table, so a repeated request adds no second note.
   const insert = "INSERT OR IGNORE INTO notes (operation, text) VALUES (?, ?)";
