@@ -180,6 +180,9 @@ async function crashLoop(run: FleetRun): Promise<void> {
   availability.begin();
   await availability.watch(JUDGED_MS / 2);
   demandServed(run, 0.2);
+  // Only a clean stop clears a node's record. One that is replaced while down waits for its trial.
+  const isUp = (id: string): boolean => run.world.processes.get(id)?.node !== undefined;
+  await availability.watch(JUDGED_MS, () => ids.every(isUp));
   await rollBack(run, ids);
 }
 
