@@ -42,6 +42,8 @@ export class ChaosOwner implements Guarding {
   isDead = false;
   /** When a renewal was last answered. */
   renewedAtMs = 0;
+  /** Why the last renewal has failed, if it has. */
+  lastFailure = "";
   readonly #options: ChaosOwnerOptions;
   readonly #owner: SoakOwner;
   readonly #listening: Promise<void>;
@@ -127,9 +129,11 @@ export class ChaosOwner implements Guarding {
     switch (event.kind) {
       case "renewed":
         this.renewedAtMs = event.atMs;
+        this.lastFailure = "";
         calls.count("renew", "applied");
         return;
       case "renewalFailed":
+        this.lastFailure = `${event.reason}, ${event.message}`;
         return calls.count("renew", "unknown");
       case "stopped": {
         const { reason, message } = event;

@@ -77,9 +77,11 @@ export class Owners implements OwnersField {
     this.#running.push(this.#sampleAll(), this.#releaseSome());
   }
 
-  /** Whether every process has had a renewal answered since. */
-  haveRenewedSince(timeMs: number): boolean {
-    return this.#nodes.every(({ process }) => (process?.renewedAtMs ?? 0) > timeMs);
+  /** The nodes that have had no renewal answered since, each with its last error. */
+  unrenewedSince(timeMs: number): string[] {
+    return this.#nodes
+      .filter(({ process }) => (process?.renewedAtMs ?? 0) <= timeMs)
+      .map(({ nodeId, process }) => `${nodeId} (${process?.lastFailure ?? "not registered"})`);
   }
 
   /** The log has moved on: what it has taken from an owner that one no longer serves. */

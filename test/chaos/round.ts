@@ -238,12 +238,16 @@ export class Round {
   /** Every server answers for itself, grants are given, and every storage node renews. */
   async #recover(healedAtMs: number): Promise<void> {
     const { cluster } = this.#options;
+    const unrenewed = (): string[] => this.#owners.unrenewedSince(healedAtMs);
     await Promise.all([
       ...cluster.endpoints.map((endpoint) =>
         this.#whenTrue(`${endpoint} answers linearizable reads`, () => answers(endpoint)),
       ),
       this.#whenTrue("a grant is given", () => this.#history.grantedAtMs > healedAtMs),
-      this.#whenTrue("every storage node renews", () => this.#owners.haveRenewedSince(healedAtMs)),
+      this.#whenTrue(
+        () => `every storage node renews; these do not: ${unrenewed().join("; ")}`,
+        () => unrenewed().length === 0,
+      ),
     ]);
   }
 
@@ -293,14 +297,14 @@ export class Round {
   }
 
   async #whenTrue(
-    what: string,
+    what: string | (() => string),
     look: () => Promise<boolean> | boolean,
     check: "recovery" | "watch" = "recovery",
   ): Promise<void> {
     const endMs = performance.now() + RECOVERY_MS;
     while (!(await look())) {
       if (performance.now() > endMs) {
-        const late = `not within ${RECOVERY_MS} ms: ${what}`;
+        const late = `not within ${RECOVERY_MS} ms: ${typeof what === "string" ? what : what()}`;
         this.#history.violations.push({ check, what: late });
         return;
       }

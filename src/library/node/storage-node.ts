@@ -49,7 +49,7 @@ import type { RestartTurns } from "./life/restart-turns.ts";
 import type { ServiceFaults } from "./life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
-import type { NodeEvents } from "./ranges/participants.ts";
+import type { IncomingEvents, NodeEvents } from "./ranges/participants.ts";
 import type { RangeTable } from "./ranges/range-table.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
 import { RequestPath } from "./request-path.ts";
@@ -67,7 +67,9 @@ export interface NodeInsides extends Pick<NodeParts, "keyspaces">, Pick<NodeHook
 }
 
 /** Returned by `cadastre.join`. */
-export class StorageNode extends EventEmitter<NodeEvents> {
+export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
+  /** Its type leaves out `incoming`, so that programs which do not know that event compile. */
+  declare eventNames: () => (keyof NodeEvents)[];
   readonly id: string;
   readonly address: string;
   /** The handle of `cadastre/fence`, for requests with several keys and for single ranges. */

@@ -10,7 +10,7 @@ import { StrayWrite } from "../replication/handlers.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { Claim } from "../claim.ts";
 import type { Host } from "../host.ts";
-import type { NodeEvents } from "../node/ranges/participants.ts";
+import type { AllEvents } from "../node/ranges/participants.ts";
 import { activeInstruments, type Instruments } from "./instruments.ts";
 import { Quota } from "./quota.ts";
 import { logSeatEvent } from "./seat-lines.ts";
@@ -112,8 +112,8 @@ export class NodeObserver {
 
   /** Runs the listeners of an event. A split or merge is recorded under its first new range. */
   change(
-    name: keyof NodeEvents,
-    [subject]: NodeEvents[keyof NodeEvents],
+    name: keyof AllEvents,
+    [subject]: AllEvents[keyof AllEvents],
     listeners: Listeners,
   ): ReturnType<Listeners> {
     if (!this.#isObserved || subject === undefined || subject instanceof Error) return listeners();

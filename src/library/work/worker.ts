@@ -9,7 +9,7 @@ import type { OwnedRange } from "../fence/participant.ts";
 import { isName } from "../claim.ts";
 import type { Host } from "../host.ts";
 import { drainTimesOf } from "../node/join-options.ts";
-import type { NodeEvents } from "../node/ranges/participants.ts";
+import type { IncomingEvents, NodeEvents } from "../node/ranges/participants.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
@@ -17,7 +17,9 @@ import { Runs, type RunsParts, type WorkFunction } from "./runs.ts";
 import type { WorkOptions } from "./work-options.ts";
 
 /** Returned by `cadastre.work`. */
-export class Worker extends EventEmitter<Pick<NodeEvents, "incoming" | "warning" | "stopped">> {
+export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped"> & IncomingEvents> {
+  /** Its type leaves out `incoming`, so that programs which do not know that event compile. */
+  declare eventNames: () => ("warning" | "stopped")[];
   readonly id: string;
   readonly keyspace: string;
   readonly #node: StorageNode;

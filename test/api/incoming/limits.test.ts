@@ -187,6 +187,7 @@ describe("a stop", LONG, () => {
 
   test("waits for the first report of a successor that has just joined", async () => {
     const fleet = await Fleet.pair(undefined, { partitions: 2 });
+    listen(fleet.node("a"), "incoming", never);
     await fleet.run(fleet.node("b").leave());
     const { ownership } = fleet.client;
     const send = ownership.reportReadiness;

@@ -31,6 +31,7 @@ function tableAfter(events: Sent[], timers: VirtualClock, hear: (line: string) =
     }),
     warn() {},
     probe() {},
+    takePrepared: () => 0,
     onReadiness() {},
   });
   ranges.add({ acquired: on("acquired"), lost: on("lost"), reshaped: () => hear("reshaped") });

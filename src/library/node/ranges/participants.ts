@@ -17,12 +17,6 @@ import { discardPrepared } from "./prepared.ts";
 /** The events of a storage node, each with the arguments of its listeners. */
 export interface NodeEvents {
   /**
-   * The range is about to be handed over to this node, and its owner serves it until the listener's
-   * promise resolves. Load the range, write nothing, and return what you have loaded: `acquired`
-   * gets it as `range.prepared`, and must fetch what has changed since. A failover skips this.
-   */
-  incoming: [range: IncomingRange];
-  /**
    * This node owns the range now. Requests for it wait until the promises that the listeners
    * return have resolved. If a listener fails, all are called again a second later, and the range
    * goes to another node if that keeps happening.
@@ -47,6 +41,18 @@ export interface NodeEvents {
   stopped: [error: Error | undefined];
 }
 
+/** One more event of storage nodes and workers. Programs may rely on the keys of `NodeEvents`. */
+export interface IncomingEvents {
+  /**
+   * The range is about to be handed over to this node, and its owner serves it until the listener's
+   * promise resolves. Load the range, write nothing, and return what you have loaded: `acquired`
+   * gets it as `range.prepared`, and must fetch what has changed since. A failover skips this.
+   */
+  incoming: [range: IncomingRange];
+}
+
+export type AllEvents = NodeEvents & IncomingEvents;
+
 type Call =
   | { name: "acquired" | "releasing" | "lost"; subject: OwnedRange; entry: ParticipantEntry }
   | { name: "reshaped"; subject: Reshaped<OwnedRange>; entry: Reshaped<ParticipantEntry> }
@@ -59,11 +65,11 @@ const TWO_RESULTS =
 
 export interface ParticipantsParts {
   /** undefined: `join` has not made the node yet. */
-  readonly node: () => Pick<EventEmitter<NodeEvents>, "rawListeners"> | undefined;
+  readonly node: () => Pick<EventEmitter<AllEvents>, "rawListeners"> | undefined;
   /** Runs the calls inside the event's log line, span and metrics. */
   readonly observe: (
-    name: keyof NodeEvents,
-    args: NodeEvents[keyof NodeEvents],
+    name: keyof AllEvents,
+    args: AllEvents[keyof AllEvents],
     calls: () => Promise<Error | undefined>,
   ) => Promise<Error | undefined>;
   readonly warn: (error: unknown) => void;
@@ -113,7 +119,7 @@ export class Participants {
   /** Waits for all but those in `done`, and adds those that succeed. Returns the first error. */
   call(call: Call, done: Set<unknown> = new Set()): Promise<Error | undefined> {
     if (call.name === "stopped") return this.#call(call, done);
-    const args = [call.subject] as NodeEvents[keyof NodeEvents];
+    const args = [call.subject] as AllEvents[keyof AllEvents];
     return this.#parts.observe(call.name, args, () => this.#call(call, done));
   }
 
@@ -142,7 +148,7 @@ export class Participants {
     return errors[0];
   }
 
-  #listeners(name: keyof NodeEvents): Listener[] {
+  #listeners(name: keyof AllEvents): Listener[] {
     return (this.#parts.node()?.rawListeners(name) ?? []) as Listener[];
   }
 }

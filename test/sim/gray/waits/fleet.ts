@@ -105,7 +105,8 @@ export class Fleet {
         // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
         node.on(name, () => fault.at(`NodeEvents.${name}`, () => {}));
       // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
-      if (fault.needsIncoming) node.on("incoming", () => fault.at("NodeEvents.incoming", () => 1));
+      if (fault.needsIncoming)
+        node.on("incoming", () => fault.at("IncomingEvents.incoming", () => 1));
     }
     const write = (context: RequestContext): void => {
       const entries = [{ key: concatBytes(context.position), value: utf8ToBytes("value") }];
@@ -172,7 +173,8 @@ export class Fleet {
     };
     const worker = await this.connect(fault).work(KEYSPACE, run, options);
     // oxlint-disable-next-line typescript/no-misused-promises -- A worker awaits its listeners.
-    if (fault.needsIncoming) worker.on("incoming", () => fault.at("NodeEvents.incoming", () => 1));
+    if (fault.needsIncoming)
+      worker.on("incoming", () => fault.at("IncomingEvents.incoming", () => 1));
     worker.on("warning", ({ message }) => void this.warnings.push(`${options.id}: ${message}`));
     this.serves.set(options.id, async (key) =>
       [...running].some(({ range }) => spanContains(range.span, key)),

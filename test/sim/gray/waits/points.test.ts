@@ -41,7 +41,7 @@ function publicCallbacks(code: string, exported: ReadonlySet<string>): string[] 
       const [, key, rest = ""] = /^\s*(?:readonly )?(\w+)\??(.*)/s.exec(member) ?? [];
       const isAlias = aliases.some((alias) => rest.startsWith(`: ${alias}`));
       const isFunction = /^[(<]/.test(rest) || rest.includes("=>") || isAlias;
-      if (isFunction || (key && name === "NodeEvents")) names.push(`${name}.${key}`);
+      if (isFunction || (key && /^(Node|Incoming)Events$/.test(name))) names.push(`${name}.${key}`);
       else
         for (const [, inner] of rest.matchAll(/^ {4,}(\w+)\(/gm))
           names.push(`${name}.${key}.${inner}`);

@@ -40,7 +40,7 @@ const CALLS = ["renew", "accept", "release", "reportReadiness", "watch", "listKe
 
 export const POINTS: readonly Point[] = [
   // The owner serves while its successor prepares, so these must interrupt no key.
-  { name: "NodeEvents.incoming", kinds: ["node", "worker"], withinMs: HAND_OVER_MS },
+  { name: "IncomingEvents.incoming", kinds: ["node", "worker"], withinMs: HAND_OVER_MS },
   { name: "hook.incoming", kinds: ["sidecar"], withinMs: HAND_OVER_MS },
   { name: "hook.cancelled", kinds: ["sidecar"], withinMs: HAND_OVER_MS },
   { name: "NodeEvents.acquired", kinds: ["node", ...STORES], ...LOAD },

@@ -31,11 +31,10 @@ export function isStopPaced(
   if (ownMs === undefined) return false;
   // A target that loads early makes no request wait.
   if (incomingMaxOf(readiness, terms, to.nodeId) > 0) return true;
-  // The target may be about to report that it does, above all if the owner does so too.
+  // If the owner loads early, the target is probably about to report that it does too.
   const isNew = to.upMs < READINESS_TUNING.newNodeMs;
   const isUnheard = readiness.processes.get(to.nodeId)?.lastReport === undefined;
-  const isLikely = incomingMaxOf(readiness, terms, owner.nodeId) > 0;
-  const isAwaited = isLikely ? isNew || isUnheard : isNew && isUnheard;
+  const isAwaited = (isNew || isUnheard) && incomingMaxOf(readiness, terms, owner.nodeId) > 0;
   if (isAwaited && readiness.isListening(source, to.nodeId)) return true;
   const target = readiness.processes.get(to.nodeId)?.lastReport?.counts.get(keyspace);
   // A target that has loaded nothing yet probably runs the same program as the stopping node.
