@@ -104,8 +104,8 @@ export class Fleet {
       for (const name of ["releasing", "lost", "reshaped"] as const)
         // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
         node.on(name, () => fault.at(`NodeEvents.${name}`, () => {}));
-      // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
       if (fault.needsIncoming)
+        // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
         node.on("incoming", () => fault.at("IncomingEvents.incoming", () => 1));
     }
     const write = (context: RequestContext): void => {
@@ -172,8 +172,8 @@ export class Fleet {
       await fault.at("WorkFunction", () => {});
     };
     const worker = await this.connect(fault).work(KEYSPACE, run, options);
-    // oxlint-disable-next-line typescript/no-misused-promises -- A worker awaits its listeners.
     if (fault.needsIncoming)
+      // oxlint-disable-next-line typescript/no-misused-promises -- A worker awaits its listeners.
       worker.on("incoming", () => fault.at("IncomingEvents.incoming", () => 1));
     worker.on("warning", ({ message }) => void this.warnings.push(`${options.id}: ${message}`));
     this.serves.set(options.id, async (key) =>
