@@ -117,7 +117,9 @@ export class Asks {
     const asks = this.#incoming.get(nodeId);
     if (asks === undefined) return [];
     const stands = (ask: Ask): boolean =>
-      this.standing.get(ask.rangeId) === ask && (ask.preparation && ask.to) !== undefined;
+      this.standing.get(ask.rangeId) === ask &&
+      ask.preparation !== undefined &&
+      ask.to !== undefined;
     const standing = asks.filter(stands);
     if (standing.length > 0) this.#incoming.set(nodeId, standing);
     else this.#incoming.delete(nodeId);
@@ -199,6 +201,7 @@ export class Asks {
     for (const [rangeId, { atMs }] of this.deaths) {
       if (nowMs - atMs > TUNING.memoryMs) this.deaths.delete(rangeId);
     }
+    // Reading a list drops the asks that have ended, also those of a target that has died.
     for (const nodeId of this.#incoming.keys()) this.incomingAt(nodeId);
     for (const [rangeId, atMs] of this.withdrawnAtMs) {
       if (nowMs - atMs >= WITHDRAWN_MS) this.withdrawnAtMs.delete(rangeId);
