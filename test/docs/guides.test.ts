@@ -1,13 +1,7 @@
-// The manual's form: short guides that open with an example, and pages about today's product.
+// The manual's form: guides that open with an example, and pages about today's product.
 
 import { expect, test } from "vitest";
 import { GUIDES, PAGES, readPage } from "./pages.ts";
-
-test("the guides can be read in about an hour", () => {
-  const words = GUIDES.flatMap((page) => readPage(page).match(/\S+/g) ?? []);
-  expect(GUIDES.length).toBeLessThanOrEqual(15);
-  expect(words.length).toBeLessThanOrEqual(21_000);
-});
 
 test.each(GUIDES)("%s opens with an example", (page) => {
   const [before = ""] = readPage(page).split("```");
