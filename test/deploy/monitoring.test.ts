@@ -1,5 +1,6 @@
 // Alerts and panels name only metrics that exist, and every alert has an entry in the runbook.
 import { expect, test } from "vitest";
+import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
 import { PROBLEM_KINDS } from "../../src/directory/verdict/problems.ts";
 import { alertRules, dashboardQueries, readRepositoryFile } from "./monitoring.ts";
 
@@ -18,7 +19,9 @@ test("every metric of an alert or a panel is in the generated list of metrics", 
 
 test("the runbook has one entry for each alert, and each alert links to its own", () => {
   const entries = readRepositoryFile("docs/operate/runbook.md").match(/(?<=^### ).*/gm);
-  expect(entries).toEqual(alertRules().map(({ alert }) => alert));
+  // The runbook files its entries by subject, and the rules keep their released groups.
+  const alerts = alertRules().map(({ alert }) => alert);
+  expect(entries?.toSorted(compareStrings)).toEqual(alerts.toSorted(compareStrings));
   for (const { alert, annotations } of alertRules()) {
     expect(annotations.runbook).toBe(`docs/operate/runbook.md#${alert.toLowerCase()}`);
   }
