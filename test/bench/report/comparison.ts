@@ -25,11 +25,11 @@ export function comparisonsOf(rows: readonly JsonRow[]): Comparison[] {
   return rows.flatMap((row) => comparisonOf(row) ?? []).toSorted((a, b) => b.lead - a.lead);
 }
 
-/** "1.4 x worse than etcd" */
-export function comparisonText({ lead, rival }: Comparison): string {
+/** "1.4 times worse than etcd". `peer` names the rival more exactly. */
+export function comparisonText({ lead, rival }: Comparison, peer: string = rival): string {
   const factor = Math.max(lead, 1 / lead).toLocaleString("en-US", { maximumSignificantDigits: 2 });
-  if (factor === "1") return `level with ${rival}`;
-  return `${factor} x ${lead > 1 ? "better" : "worse"} than ${rival}`;
+  if (factor === "1") return `level with ${peer}`;
+  return `${factor} times ${lead > 1 ? "better" : "worse"} than ${peer}`;
 }
 
 export function labelOf({ name, what }: JsonRow): string {

@@ -31,28 +31,24 @@ export const HEADLINES: readonly Headline[] = [
   ["overload", "Goodput under overload", "unary grants offered at three times the capacity"],
 ];
 
-/** A row's name, and what Cadastre and its peer were doing, in words that the README defines. */
+/** A row's name, what it measures, and what it is compared with, in words that the README defines. */
 type ReadmeRow = readonly [name: string, ours: string, peer: string];
 
 /** The README takes its wins and its losses from here, the earlier ones first. */
 export const README_ROWS: readonly ReadmeRow[] = [
-  ["routed-request", "CPU time of a routed request", "a plain `node:http` request"],
-  ["grants-client", "Grants through the library, 256 at a time", "as many writes"],
-  ["failover", "Outage if the Raft leader is killed", "the same, until the next write"],
-  ["grant-1", "Latency of one grant", "one write"],
-  ["sidecar", "Requests through a sidecar", "a proxy that only forwards"],
-  ["lookups-256", "Lookups of one key, 256 at a time", "as many reads"],
-  ["million-ranges", "Memory for a million ranges", "holding a million keys"],
-  ["watch-fanout", "Delay of a change to 1,000 watchers, p99", "as many watches"],
-  ["lookup-stream-txn", "Lookups in batches", "transactions of 128 reads"],
-  ["grants-batch", "Grants in batches of 128", "transactions of 128 writes"],
-  ["idle-server", "CPU of an idle server", "idling"],
-  ["failover-paused", "Outage if the Raft leader freezes", "the same, until the next write"],
-  [
-    "replicated-writes-raw",
-    "Writes to three replicas of your data",
-    "writes from a minimal client",
-  ],
+  ["routed-request", "CPU time of a routed request", "plain `node:http`"],
+  ["grants-client", "Grants through the library, 256 at a time", "etcd's writes"],
+  ["failover", "Outage if the Raft leader is killed", "etcd"],
+  ["grant-1", "Latency of one grant", "one etcd write"],
+  ["sidecar", "Requests through a sidecar", "a bare Node proxy"],
+  ["lookups-256", "Lookups of one key, 256 at a time", "etcd's reads"],
+  ["million-ranges", "Memory for a million ranges", "etcd with a million keys"],
+  ["watch-fanout", "Delay of a change to 1,000 watchers, p99", "etcd"],
+  ["lookup-stream-txn", "Lookups in batches", "etcd's batched reads"],
+  ["grants-batch", "Grants in batches of 128", "etcd's batched writes"],
+  ["idle-server", "CPU of an idle server", "etcd"],
+  ["failover-paused", "Outage if the Raft leader freezes", "etcd"],
+  ["replicated-writes-raw", "Writes to three replicas of your data", "etcd's writes"],
 ];
 
 export const README_ROW_COUNT = 8;

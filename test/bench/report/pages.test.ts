@@ -7,6 +7,7 @@ import { SCENARIOS } from "../options.ts";
 import { comparisonOf, comparisonsOf } from "./comparison.ts";
 import { HEADLINES, README_ROW_COUNT, README_ROWS, UNLISTED } from "./layout.ts";
 import { CHART, PAGE, pagesOf, README } from "./pages.ts";
+import { plainFigure } from "./readme.ts";
 import { type JsonRow, type Outcome, overRounds, rowsToJson } from "./results.ts";
 import { toReport } from "./tables.ts";
 
@@ -44,10 +45,16 @@ test("a row is placed by its scenario, and an unknown one is not lost", () => {
 test.each([
   [
     { "grants-batch": 25, "grant-1": 300 },
-    "Grants in batches of 128 | 25 grants/s | 4 x worse than etcd",
+    "Grants in batches of 128 | 25 grants/s | 4 times worse than etcd",
   ],
-  [{ "grants-batch": 25, "grant-1": 500 }, "Latency of one grant | 500 ms | 5 x worse than etcd"],
-  [{ "tls-grants": 1, failover: 200 }, "Outage if the Raft leader is killed | 200 s | 2 x worse"],
+  [
+    { "grants-batch": 25, "grant-1": 500 },
+    "Latency of one grant | 500 ms | 5 times worse than one etcd write",
+  ],
+  [
+    { "tls-grants": 1, failover: 200 },
+    "Outage if the Raft leader is killed | 200 s | 2 times worse",
+  ],
   [{ "heartbeat-fleet": 200, "grant-1": 150 }, "10,000 Heartbeat nodes"],
   [{ "grant-1-raw": 200 }, "One grant alone, p50, from raw HTTP/2 | 200 ms"],
   [
@@ -76,10 +83,20 @@ test.each([
       return isWin === at % (wins + losses) < wins ? doubled : { ...row, ratio: 0.5 };
     });
   const section = figuresOf(judged);
-  const counts = [/better than.* \| \w.* \|$/gm, /worse than.* \| \w.* \|$/gm].map(
+  const counts = [/better than \w.* \|$/gm, /worse than \w.* \|$/gm].map(
     (line) => section.match(line)?.length,
   );
   expect(counts).toEqual([2 * wins, 2 * losses]);
+});
+
+test.each([
+  [0.0829, "s", "83 ms"],
+  [1.07, "s", "1.1 s"],
+  [2.65, "ms", "2.7 ms"],
+  [554, "us", "0.55 ms"],
+  [17_400, "grants/s", "17,400 grants/s"],
+])("the README shows %d %s as %s", (value, unit, text) => {
+  expect(plainFigure(value, unit)).toBe(text);
 });
 
 test("failures are listed without their text", () => {

@@ -1,6 +1,6 @@
 /**
- * The README's figures: a few rows with wins and losses in the proportion of the whole run, what
- * the peer was doing in each, and always the worst row.
+ * The README's figures: a few rows with wins and losses in the proportion of the whole run, and
+ * always the worst row.
  */
 
 import {
@@ -12,7 +12,7 @@ import {
 } from "./comparison.ts";
 import { README_ROW_COUNT, README_ROWS } from "./layout.ts";
 import type { JsonRow } from "./results.ts";
-import { short, table } from "./tables.ts";
+import { table } from "./tables.ts";
 
 const isWin = ({ lead }: Comparison): boolean => lead > 1;
 
@@ -31,17 +31,25 @@ export function readmeFigures(rows: readonly JsonRow[]): string[] {
   const lines = shown.map(({ row }) => cellsOf(row, ""));
   if (worst !== undefined) lines.push(cellsOf(worst, "**Worst:** "));
   return [
-    ...table(["", "Cadastre", "Compared", "Which was doing"], lines),
+    ...table(["", "Cadastre", "Comparison"], lines),
     "",
-    `Cadastre wins ${winCount} of that page's ${all.length} ratios to etcd and bare Node.`,
+    `Cadastre wins ${winCount} of all ${all.length} comparisons with etcd and bare Node.`,
   ];
 }
 
 function cellsOf(row: JsonRow, mark: string): string[] {
   const { against, unit, value } = row;
-  const [, ours = labelOf(row), peer = against ?? ""] =
+  const [, ours = labelOf(row), peer = against] =
     README_ROWS.find(([name]) => name === row.name) ?? [];
   const comparison = comparisonOf(row);
-  const figure = value === null ? "the run failed" : `${short(value)} ${unit}`;
-  return [mark + ours, figure, comparison ? comparisonText(comparison) : "", peer];
+  const figure = value === null ? "the run failed" : plainFigure(value, unit);
+  return [mark + ours, figure, comparison ? comparisonText(comparison, peer ?? undefined) : ""];
+}
+
+/** Times are shown in the unit that a person would say: "83 ms", not "0.0829 s". */
+export function plainFigure(value: number, unit: string): string {
+  if (unit === "s" && value < 1) return plainFigure(value * 1_000, "ms");
+  if (unit === "us") return plainFigure(value / 1_000, "ms");
+  const maximumSignificantDigits = value < 100 ? 2 : 3;
+  return `${value.toLocaleString("en-US", { maximumSignificantDigits })} ${unit}`;
 }
