@@ -26,6 +26,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   "For operators of storage nodes:": {
     node: async (world) => (await import("./verbs/node/node.ts")).nodeCommand(world),
     range: async (world) => (await import("./verbs/range.ts")).rangeCommand(world),
+    top: async (world) => (await import("./verbs/top/top.ts")).topCommand(world),
     balancer: async (world) => (await import("./verbs/balancer.ts")).balancerCommand(world),
     grant: async (world) => (await import("./verbs/grant/grant.ts")).grantCommand(world),
     release: async (world) => (await import("./verbs/release.ts")).releaseCommand(world),
@@ -38,7 +39,6 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   "For operators of the servers:": {
     serve: async () => (await import("./verbs/serve.ts")).serveCommand,
     status: async (world) => (await import("./verbs/status/status.ts")).statusCommand(world),
-    top: async (world) => (await import("./verbs/top/top.ts")).topCommand(world),
     cluster: async (world) => (await import("./verbs/cluster/cluster.ts")).clusterCommand(world),
     shard: async (world) => (await import("./verbs/shard/shard.ts")).shardCommand(world),
     backup: async (world) => (await import("./verbs/backup/backup.ts")).backupCommand(world),

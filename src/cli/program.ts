@@ -111,7 +111,7 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
   addExamples(program, [
     { run: "npx cadastre dev", does: "start three servers on this machine" },
     { run: "npx cadastre status", does: "show leaders and cluster health" },
-    { run: "npx cadastre keyspace create demo", does: "create a keyspace" },
+    { run: "npx cadastre keyspace list", does: "list the keyspaces" },
   ]);
   for (const command of world.commands) command.register(program, context);
   program.hook("preAction", (_program, verb) => {

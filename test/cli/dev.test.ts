@@ -173,8 +173,9 @@ test("what is printed when ready has addresses, folder, pids and three commands"
     "  console  http://h:3/",
     "Try in another terminal:",
     "  npx cadastre status --endpoints h:1",
-    "  npx cadastre keyspace create demo --endpoints h:1",
-    "  npx cadastre watch --endpoints h:1",
+    "  npx cadastre keyspace create demo --kind hash --partitions 4 --data none --placement auto" +
+      " --endpoints h:1",
+    "  npx cadastre node run n1 --keyspace demo --data-dir '/data dir/node-n1' --endpoints h:1",
     "Ctrl-C stops the cluster and keeps its data.",
   ]);
 });

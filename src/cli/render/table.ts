@@ -71,6 +71,12 @@ export function fieldLines(fields: readonly (readonly [string, string])[]): stri
   });
 }
 
+/** Joins blocks of lines with an empty line between them, and leaves out the empty blocks. */
+export function paragraphs(blocks: readonly (readonly string[])[]): string {
+  const filled = blocks.filter((lines) => lines.length > 0);
+  return filled.map((lines) => lines.join("\n")).join("\n\n");
+}
+
 /** How many cells of a terminal the text takes. */
 export function textWidth(text: string): number {
   let width = 0;

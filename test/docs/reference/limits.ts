@@ -15,6 +15,7 @@ import { MOVE_LIMITS } from "../../../src/directory/machine/shard/moves/records.
 import { LEDGER_BYTES_MAX } from "../../../src/directory/machine/shard/ledger/ledger.ts";
 import { SPLIT_RANGES_MAX } from "../../../src/directory/machine/shard/split/seal.ts";
 import { TENANT_FIELDS_MAX } from "../../../src/common/base/keyspace-settings.ts";
+import { OWNERS_COUNTED_MAX } from "../../../src/cli/verbs/keyspace/show.ts";
 
 const characters = (value: number): string => `${count(value)} characters`;
 
@@ -69,6 +70,7 @@ export function apiLimits(): string {
     ["settling time of a move", duration(api.MOVE_SETTLE_MS_MAX)],
     ["timeout of a move", duration(api.MOVE_TIMEOUT_MS_MAX)],
     ["spans in a storage node's report of its data", count(api.HOLDINGS_MAX)],
+    ["ranges of a keyspace whose owners `keyspace show` counts", count(OWNERS_COUNTED_MAX)],
     ["partitions of a new hash keyspace", count(PARTITIONS_MAX)],
     ["buckets of a bucketed key", count(BUCKETS_MAX)],
     ["nesting of a tuple key", `${DEPTH_MAX} levels`],

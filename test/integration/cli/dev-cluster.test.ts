@@ -61,29 +61,31 @@ test("when ready, every server says so, and its status names the cluster's leade
 
 test("the three commands that it ends with work as they stand", async () => {
   const [, after = ""] = launcher.output().split("Try in another terminal:\n");
-  const [status = "", create = "", watch = ""] = after.split("\n");
+  const [status = "", create = "", node = ""] = after.split("\n");
   expect(execSync(status, { cwd: os.tmpdir(), encoding: "utf8" })).toMatch(/^healthy: 3 of 3/);
   expect(execSync(create, { cwd: os.tmpdir(), encoding: "utf8" })).toMatch(
     /^Created keyspace demo/,
   );
-  const watching = startProgram("sh", ["-c", `exec ${watch.trim()}`]);
-  await watching.says("snapshot  demo: 1 range");
-  expect((await watching.stop("SIGINT")).code).toBe(0);
+  const running = startProgram("sh", ["-c", `exec ${node.trim()}`]);
+  await running.says("serving    demo [4611686018427387904, +inf)");
+  const shown = await cli("keyspace", "show", "demo", "--endpoints", server(1).grpc);
+  expect(shown.stdout).toMatch(/ 4, all owned\n[^]*^n1 +4$/m);
+  expect((await running.stop("SIGINT")).code).toBe(0);
 });
 
 test("a node killed and started again has its ranges at once, and hands them over (laws 12, 13)", async () => {
   const at = ["--endpoints", server(1).grpc];
   expect((await cli("keyspace", "create", "restarts", "--data", "none", ...at)).code).toBe(0);
-  const dataDir = path.join(freshFolder(), "n1");
-  const run = (): Running => start(BINARY, ["node", "run", "n1", "--data-dir", dataDir, ...at]);
+  const dataDir = path.join(freshFolder(), "n3");
+  const run = (): Running => start(BINARY, ["node", "run", "n3", "--data-dir", dataDir, ...at]);
   const first = run();
   await first.says("session open");
-  expect((await cli("grant", "--keyspace", "restarts", "--all", "--to", "n1", ...at)).code).toBe(0);
+  expect((await cli("grant", "--keyspace", "restarts", "--all", "--to", "n3", ...at)).code).toBe(0);
   await first.says("serving    restarts");
   await first.stop("SIGKILL");
   const second = run();
   await second.says("serving    restarts");
-  expect(second.output()).toMatch(/registered as n1, incarnation \d+, replacing \d+, which is/);
+  expect(second.output()).toMatch(/registered as n3, incarnation \d+, replacing \d+, which is/);
   expect(second.output()).not.toContain("waiting");
   const other = start(BINARY, ["node", "run", "n2", "--data-dir", `${dataDir}-2`, ...at]);
   await other.says("session open");

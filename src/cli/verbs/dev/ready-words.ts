@@ -20,6 +20,12 @@ export function readyWords(args: {
   const { servers, command, endpointsFlag, tls } = args;
   const scheme = tls === undefined ? "http" : "https";
   const count = serverCount(servers.length);
+  const nodeData = shellWord(path.join(args.folder, "node-n1"));
+  const verbs = [
+    "status",
+    "keyspace create demo --kind hash --partitions 4 --data none --placement auto",
+    `node run n1 --keyspace demo --data-dir ${nodeData}`,
+  ];
   return [
     `cluster "${args.name}" is ready: ${count} in ${(args.tookMs / 1_000).toFixed(1)} s`,
     ...servers.map(
@@ -30,9 +36,7 @@ export function readyWords(args: {
     ...servers.slice(0, 1).map(({ http }) => `  console  ${scheme}://${http}/`),
     "Try in another terminal:",
     ...(tls === undefined ? [] : adminExports(tls)),
-    ...["status", "keyspace create demo", "watch"].map(
-      (verb) => `  ${command} ${verb}${endpointsFlag}`,
-    ),
+    ...verbs.map((verb) => `  ${command} ${verb}${endpointsFlag}`),
     "Ctrl-C stops the cluster and keeps its data.",
   ].join("\n");
 }

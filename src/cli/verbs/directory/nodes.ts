@@ -3,9 +3,13 @@
 import { InvalidArgumentError, Option } from "commander";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
-import { CoordinationError } from "../../../library/client/errors.ts";
 import { nearMiss } from "../../../common/base/text/near-miss.ts";
-import type { Header, NodeRecord, PartialAnswer } from "../../../common/wire/api.ts";
+import type {
+  GetVerdictAnswer,
+  Header,
+  NodeRecord,
+  PartialAnswer,
+} from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import {
   LABEL_VALUE_CHARS_MAX,
@@ -15,7 +19,7 @@ import {
 } from "../../../common/wire/limits.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { isName, parseNames } from "./options.ts";
-import { joinPartial } from "./partial.ts";
+import { joinPartial, unlessRefused } from "./partial.ts";
 
 export interface AllNodes extends PartialAnswer {
   readonly header: Header;
@@ -44,13 +48,16 @@ export async function nodeStates(
   client: Client,
   options: CallOptions,
 ): Promise<ReadonlyMap<string, string>> {
-  try {
-    const { nodes } = await client.directory.getVerdict({}, options);
-    return new Map(nodes.map(({ nodeId, state }) => [nodeId, state]));
-  } catch (error) {
-    if (error instanceof CoordinationError) return new Map();
-    throw error;
-  }
+  const nodes = (await askVerdict(client, options))?.nodes ?? [];
+  return new Map(nodes.map(({ nodeId, state }) => [nodeId, state]));
+}
+
+/** Returns the cluster's problems and its nodes' health. Routers and older servers tell neither. */
+export function askVerdict(
+  client: Client,
+  options: CallOptions,
+): Promise<GetVerdictAnswer | undefined> {
+  return unlessRefused(client.directory.getVerdict({}, options));
 }
 
 export function nodeNamed(nodes: readonly NodeRecord[], nodeId: string): NodeRecord {

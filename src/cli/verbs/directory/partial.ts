@@ -2,6 +2,7 @@
 // table and null in JSON, and the exit code tells scripts that the listing is not whole.
 import type { PartialAnswer } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
 import type { CliContext } from "../../context.ts";
 import { groupDigits } from "../../render/table.ts";
 
@@ -21,6 +22,16 @@ export function notePartial(context: CliContext, answer: PartialAnswer): void {
   if (text === undefined) return;
   context.note(`This is incomplete: ${text}. See \`cadastre status\`.`);
   context.setExitCode(EXIT.unavailable);
+}
+
+/** For a call that only adds detail to the output. Returns undefined if the call fails. */
+export async function unlessRefused<Answer>(call: Promise<Answer>): Promise<Answer | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (error instanceof CoordinationError) return undefined;
+    throw error;
+  }
 }
 
 /** Names every shard that is missing from one of the answers. */

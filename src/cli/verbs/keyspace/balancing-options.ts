@@ -50,10 +50,10 @@ export async function update(
     throw usageError("--balance-by: only for automatic placement", "add --placement auto");
   }
   await client.keyspaces.updateBalancing({ keyspace: name, ...settings }, call);
-  return [`Keyspace ${name}: ${textOf(settings)}.`];
+  return [`Keyspace ${name}: ${balancingText(settings)}.`];
 }
 
-function textOf({ adviseOnly, balanceBy, splitBytes }: Settings): string {
+export function balancingText({ adviseOnly, balanceBy, splitBytes }: Settings): string {
   const splits = splitBytes === 0 ? "no splits by size" : `splits above ${splitBytes} bytes`;
   return [
     ...(balanceBy === undefined ? [] : [`balanced by ${balanceBy}`]),

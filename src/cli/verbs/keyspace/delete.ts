@@ -25,8 +25,7 @@ export function registerDelete(keyspace: Command, context: CliContext, world: Ve
   const remove = keyspace
     .command("delete")
     .description(
-      "Delete a keyspace and its ranges. Data on the storage nodes stays, unless it is purged. " +
-        "Upgrade routers of 0.1.0 first.",
+      "Delete a keyspace and its ranges. Data on the storage nodes stays, unless it is purged.",
     )
     .option("--yes", "confirm the deletion")
     .option("--purge-data", "also erase its data on every storage node that has a mover")

@@ -35,6 +35,8 @@ import { shardOption } from "./shard-option.ts";
 import { readSplitKeys } from "./split-keys.ts";
 import { splitTextOf } from "./split-text.ts";
 import { confirmParting, partingOption, tenantsText } from "./tenants.ts";
+import { nextSteps } from "./next-steps.ts";
+import { registerShow } from "./show.ts";
 import { registerDelete } from "./delete.ts";
 import { placementOf, type PlacementOptions, placementText } from "./placement-options.ts";
 import { durationToText } from "../../render/duration.ts";
@@ -70,7 +72,7 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const keyspace = program
         .command("keyspace")
-        .description("Create, update, delete and list keyspaces.");
+        .description("Create, update, delete, show and list keyspaces.");
       addExamples(keyspace, [
         { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ranges" },
         { run: "npx cadastre keyspace list", does: "show all keyspaces" },
@@ -78,6 +80,7 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
       registerCreate(keyspace, context, world);
       registerUpdate(keyspace, context, world);
       registerDelete(keyspace, context, world);
+      registerShow(keyspace, context, world);
       const list = keyspace
         .command("list")
         .description("List the keyspaces, their leases and how many of their ranges are unowned.")
@@ -303,7 +306,7 @@ async function createKeyspace(
         [`data ${copies.dataText(made)}`, tenantsText(made) ?? []].flat().join(", ") +
         (isAuto ? `, placement ${placementText(made)}.` : "."),
     });
-    for (const line of copies.advice(made, options)) context.note(line);
+    for (const line of [...nextSteps(made), ...copies.advice(made, options)]) context.note(line);
   });
 }
 

@@ -46,11 +46,15 @@ export async function listKeyspaces(world: VerbWorld, context: CliContext): Prom
   });
 }
 
-function keyspaceRow(keyspace: KeyspaceRecord): string[] {
+export function kindText(keyspace: KeyspaceRecord): string {
   const detail = keyspace.hashFunction ?? tenantsText(keyspace);
+  return detail === undefined ? keyspace.kind : `${keyspace.kind}, ${detail}`;
+}
+
+function keyspaceRow(keyspace: KeyspaceRecord): string[] {
   return [
     keyspace.name,
-    detail === undefined ? keyspace.kind : `${keyspace.kind}, ${detail}`,
+    kindText(keyspace),
     countCell(keyspace.rangeCount, keyspace.uncounted),
     countCell(keyspace.unownedCount, keyspace.uncounted),
     durationToText(keyspace.leaseDurationMs),

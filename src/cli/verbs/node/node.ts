@@ -3,7 +3,7 @@
 // begin anew with ranges whose data it does not have.
 import path from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import type { NodeRecord } from "../../../common/wire/api.ts";
+import type { NodeRecord, PartialAnswer } from "../../../common/wire/api.ts";
 import { ADDRESSES_MAX } from "../../../common/wire/limits.ts";
 import { parseEndpoints, parseWholeNumber } from "../../flags/arguments.ts";
 import { freshNonce } from "../../../library/fence/process/fresh-nonce.ts";
@@ -26,8 +26,9 @@ import { registerLifeCycle } from "./life-cycle.ts";
 import { registerReOnboard } from "./re-onboard.ts";
 import { type NodeWorld, runNode } from "./run-node.ts";
 import { NodeStart } from "./node-start.ts";
-import { durationToText } from "../../render/duration.ts";
-import { headerJson, nodeJson } from "../../render/json.ts";
+import { labelsText, nodeCells, nodeStateJson } from "./node-text.ts";
+import { registerShow } from "./show.ts";
+import { headerJson } from "../../render/json.ts";
 import { type Column, groupDigits, tableLines } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { registerCanStop } from "../move/can-stop.ts";
@@ -66,7 +67,7 @@ export function nodeCommand(
     register(program: Command, context: CliContext): void {
       const node = program
         .command("node")
-        .description("List, update, drain and remove storage nodes, or run one.");
+        .description("List, show, drain and remove storage nodes, or run one.");
       addExamples(node, [
         { run: "npx cadastre node list", does: "list registered nodes" },
         {
@@ -82,6 +83,7 @@ export function nodeCommand(
         { run: "npx cadastre node list", does: "list nodes and their sessions" },
         { run: "npx cadastre node list -o json", does: "the same as JSON" },
       ]);
+      registerShow(node, context, world);
       registerRun(node, context, world, nodeWorld);
       registerUpdate(node, context, world);
       registerLifeCycle(node, context, world);
@@ -202,18 +204,12 @@ export function parseCapacity(text: string): number {
 async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
     const { header, nodes, ...partial } = await listAllNodes(client, call);
-    const isPartial = partial.unavailableGroups !== undefined;
-    const unknown = isPartial ? { rangesOwned: null, rangesUntrusted: null } : {};
     const states = await nodeStates(client, call);
-    const rows = nodes.map((node) => nodeRow(node, states.get(node.nodeId), isPartial));
+    const rows = nodes.map((node) => nodeRow(node, states.get(node.nodeId), partial));
     context.print({
       json: () => ({
         header: headerJson(header),
-        nodes: nodes.map((node) => ({
-          ...nodeJson(node),
-          ...unknown,
-          state: states.get(node.nodeId),
-        })),
+        nodes: nodes.map((node) => nodeStateJson(node, states.get(node.nodeId), partial)),
         ...partial,
       }),
       text: () => tableLines(COLUMNS, rows, { color: context.options.color }).join("\n"),
@@ -227,38 +223,19 @@ async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
   });
 }
 
-function nodeRow(node: NodeRecord, state: string | undefined, isPartial: boolean): string[] {
+function nodeRow(node: NodeRecord, state: string | undefined, partial: PartialAnswer): string[] {
+  const cells = nodeCells(node, state, partial);
   return [
     node.nodeId,
     String(node.incarnation),
-    sessionText(node, state),
-    isPartial ? "?" : rangesText(node),
-    node.zone === "" ? "-" : node.zone,
-    node.capacity === 0 ? "-" : groupDigits(node.capacity),
-    node.addresses.join(",") || "-",
-    labelsText(node.labels) ?? "-",
-    node.keyspaces?.join(",") ?? "all",
+    cells.session,
+    cells.ranges,
+    cells.zone,
+    cells.capacity,
+    cells.addresses,
+    cells.labels,
+    cells.keyspaces,
   ];
-}
-
-function labelsText(labels: NodeRecord["labels"]): string | undefined {
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`);
-  return pairs.length === 0 ? undefined : pairs.join(",");
-}
-
-function sessionText(
-  { draining, sessionOpen, sessionRemainingMs }: NodeRecord,
-  state = "up",
-): string {
-  // A session outlives its process by some seconds, so a worse state takes the place of "open".
-  const word = state === "up" || state === "unknown" ? "open" : state;
-  const session = sessionOpen ? `${word}, ${durationToText(sessionRemainingMs)}` : "none";
-  return draining === true ? `${session}, draining` : session;
-}
-
-function rangesText({ rangesOwned, rangesUntrusted }: NodeRecord): string {
-  const owned = groupDigits(rangesOwned);
-  return rangesUntrusted === 0 ? owned : `${owned}, ${groupDigits(rangesUntrusted)} untrusted`;
 }
 
 /** The store is loaded when a node is run, not with every command line. */

@@ -43,9 +43,7 @@ export function shardCommand(world: VerbWorld): CommandModule {
       addExamples(list, [listing]);
       const enable = shard
         .command("enable")
-        .description(
-          "Use all shards, and split large ones. Upgrade storage nodes and routers of 0.1.0 first.",
-        )
+        .description("Use all metadata shards, and split large ones.")
         .option("--yes", "confirm; this cannot be undone")
         .action(({ yes = false }: { yes?: boolean }) => enableShards(world, context, yes));
       addExamples(enable, [enabling]);

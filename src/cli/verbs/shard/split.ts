@@ -31,7 +31,7 @@ export function addSplitVerbs(shard: Command, world: VerbWorld, context: CliCont
     .requiredOption("--keyspace <name>", "the keyspace", parseName)
     .requiredOption("--at <key>", "the start of a range; a token in a hash keyspace")
     .option("--wait", "return when the split has ended")
-    .option("--yes", "confirm the first split, after which libraries of 0.1.0 are refused")
+    .option("--yes", "confirm the cluster's first split; this cannot be undone")
     .action((options: SplitOptions) => splitShard(world, context, options));
   addExamples(split, [
     { run: "npx cadastre shard split --keyspace users --at m --wait", does: "split at key m" },

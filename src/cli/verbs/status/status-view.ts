@@ -19,6 +19,7 @@ import type { JsonValue } from "../../context.ts";
 import { countCell, unavailableText } from "../directory/partial.ts";
 import { durationToText } from "../../render/duration.ts";
 import { keyspaceJson } from "../../render/json.ts";
+import { problemJson, problemLines } from "../../render/problems.ts";
 import { type Column, countText, groupDigits, tableLines } from "../../render/table.ts";
 import {
   type ClusterHealth,
@@ -48,8 +49,6 @@ export interface Unserved {
   readonly keyspace: KeyspaceRecord;
   readonly why: ExplainRangeAnswer | undefined;
 }
-
-const PROBLEMS_SHOWN = 20;
 
 const VERDICT_TEXT: Readonly<Record<Verdict, string>> = {
   healthy: "healthy",
@@ -114,7 +113,7 @@ export function statusJson(
     verdict: health.verdict,
     verdictKnown: health.groups.length > 0,
     cause: unknownCause(health)?.summary ?? leadingCause(health.problems) ?? null,
-    problems: health.problems.map((problem) => ({ ...problem, count: String(problem.count) })),
+    problems: health.problems.map(problemJson),
     tlsWarnings: tlsWarnings(health.servers),
     canLose: health.canLose,
     clusterName: cluster?.clusterName ?? null,
@@ -225,19 +224,6 @@ function answeringText({ answering, members, serverCount }: ClusterHealth): stri
   const inactive = inactiveCount === 0 ? "" : ` (${inactiveCount} inactive)`;
   const verb = answering === 1 ? "answers" : "answer";
   return `${answering} of ${countText(serverCount, "server")} ${verb}${inactive}`;
-}
-
-/** Each problem has one line with what to do, and one below it with the detail. */
-function problemLines(problems: readonly Problem[]): string[] {
-  const shown = problems.slice(0, PROBLEMS_SHOWN);
-  const lines = shown.flatMap(({ cause, remedy, severity, summary }) => [
-    printableLine(`${severity === "notice" ? "note: " : ""}${summary}: ${remedy}`),
-    printableLine(`  cause: ${cause}`),
-  ]);
-  const moreCount = problems.length - shown.length;
-  return moreCount === 0
-    ? lines
-    : [...lines, `${countText(moreCount, "more problem")}; see -o json`];
 }
 
 export function lacksCopies({ deleting, missingCopies = 0 }: KeyspaceRecord): boolean {

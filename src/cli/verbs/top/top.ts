@@ -1,5 +1,5 @@
-// `cadastre top`: what keeps the servers busy. It lists the watches, with the slow readers first,
-// and the busiest ranges, keys and storage nodes.
+// `cadastre top`: the busiest ranges, keys, tenants and storage nodes, and the servers' watches
+// with the slow readers first.
 import { type Command, InvalidArgumentError } from "commander";
 import { parseWholeNumber } from "../../flags/arguments.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
@@ -30,8 +30,13 @@ const LOAD_VERBS: readonly (readonly [name: string, shows: string, view: LoadVie
 export function topCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const top = program.command("top").description("Show what is putting load on the servers.");
-      addExamples(top, [{ run: "npx cadastre top watchers", does: "list watches and their lag" }]);
+      const top = program
+        .command("top")
+        .description("Show the busiest ranges, keys, tenants, nodes and watches.");
+      addExamples(top, [
+        { run: "npx cadastre top keys --keyspace demo", does: "list the hottest keys" },
+        { run: "npx cadastre top watchers", does: "list watches and their lag" },
+      ]);
       const watchers = top
         .command("watchers")
         .description("List the watches of all servers, the furthest behind first.")
