@@ -21,7 +21,7 @@ const SWEEP_MS = 100;
  * Its repeat, which comes after a second, must not take another such connection.
  */
 const DOUBT_MS = 600;
-/** An idle connection that has carried a response so lately is above that doubt. */
+/** An idle connection that carried a response within this time works, so a repeat may use it. */
 const FRESH_MS = 400;
 /** For a server that states no keep-alive timeout. Gunicorn's is the shortest common default. */
 const ASSUMED_TIMEOUT_MS = 2_000;
