@@ -33,7 +33,7 @@ export function readmeFigures(rows: readonly JsonRow[]): string[] {
   return [
     ...table(["", "Cadastre", "Comparison"], lines),
     "",
-    `Cadastre wins ${winCount} of all ${all.length} comparisons with etcd and bare Node.`,
+    `The full benchmark has ${all.length} such comparisons, and Cadastre wins ${winCount}.`,
   ];
 }
 
