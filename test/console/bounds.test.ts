@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import * as cli from "../../src/cli/render/keys.ts";
 import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { boundText, spanText } from "../../src/directory/console/model/bounds.tsx";
+import { boundText, searchedKey, spanText } from "../../src/directory/console/model/bounds.tsx";
 
 const keys = fc.oneof(
   fc.uint8Array({ minLength: 1, maxLength: 12 }),
@@ -33,4 +33,15 @@ test("positions are decimal tokens, and an empty end is open", () => {
   const span = { startKey: { hex: "4000000000000000" }, endKey: { hex: "" } };
   expect(spanText(span, true)).toBe("[-4611686018427387904, +inf)");
   expect(spanText(undefined, false)).toBe("[-inf, +inf)");
+});
+
+test("a keyspace of given hash tokens is searched by the decimal form that it shows", () => {
+  const hexOf = (text: string, hashFunction: string): string => {
+    const key = searchedKey(text, { hashFunction });
+    return key.ok ? bytesToHex(key.value) : key.error;
+  };
+  expect(hexOf("-4611686018427387904", "GIVEN")).toBe("4000000000000000");
+  expect(hexOf("hex:4000000000000000", "GIVEN")).toBe("4000000000000000");
+  expect(hexOf("alice", "GIVEN")).toMatch(/decimal/);
+  expect(hexOf("12", "XXH64")).toBe("3132");
 });

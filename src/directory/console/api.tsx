@@ -2,23 +2,15 @@
 // A read that fails keeps its last answer, so a page survives a restart of its server.
 import { useEffect, useState } from "preact/hooks";
 import { pageClock } from "./model/clock.tsx";
+import type { Answer, ListQuery, Problem, Query } from "./records.tsx";
 
 const POLL_MS = 1_000;
 const TIMEOUT_MS = 5_000;
 const ROUND_TIMEOUT_MS = 2_000;
 const TOKEN_ITEM = "cadastre.token";
 
-export type Query = Readonly<Record<string, string | undefined>>;
-
-export interface Problem {
-  readonly reason: string;
-  readonly message: string;
-}
-
 /** After a failure, `value` is the last answer that arrived. */
-export interface Polled<T> {
-  readonly value?: T | undefined;
-  readonly problem?: Problem | undefined;
+export interface Polled<T> extends Answer<T> {
   /** When the latest attempt began and ended, by `nowMs`. Each attempt has an object of its own. */
   readonly round?: { readonly startMs: number; readonly endMs: number } | undefined;
 }
@@ -33,10 +25,10 @@ export function setToken(token: string): void {
   sessionStorage.setItem(TOKEN_ITEM, token);
 }
 
-export function queryText(query: Query): string {
+export function queryText(query: ListQuery): string {
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {
-    if (value !== undefined) parameters.set(name, value);
+    for (const one of [value ?? []].flat()) parameters.append(name, one);
   }
   return parameters.toString();
 }
@@ -74,6 +66,10 @@ async function read<T>(url: string, timeoutMs = TIMEOUT_MS): Promise<Polled<T>> 
     const message = isLate ? "The cluster gave no answer in time." : "This server does not answer.";
     return { problem: { reason: "UNREACHABLE", message } };
   }
+}
+
+export function readOnce<T>(path: string, query: ListQuery): Promise<Answer<T>> {
+  return readInTurn(`${path}?${queryText(query)}`);
 }
 
 /** `path` is relative to the page, so that the console also works behind a path prefix. */

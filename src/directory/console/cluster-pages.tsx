@@ -4,7 +4,7 @@
 import type { VNode } from "preact";
 import { durationToText } from "../../common/base/text/duration-text.ts";
 import { isQuarantine } from "../../common/base/verdict.ts";
-import { type Polled, type Query, useAnswers, usePolledAll } from "./api.tsx";
+import { type Polled, useAnswers, usePolledAll } from "./api.tsx";
 import { spanText } from "./model/bounds.tsx";
 import { type ServerFigures, serverFigures } from "./model/servers.tsx";
 import {
@@ -17,7 +17,7 @@ import {
   spansOf,
   Table,
 } from "./parts.tsx";
-import type { Cluster, Health, Keyspace, Move, Status } from "./records.tsx";
+import type { Cluster, Health, Keyspace, Move, Query, Status } from "./records.tsx";
 
 const SERVER_STATES: ReadonlyMap<string, string> = new Map([
   ["serverDown", "unreachable"],

@@ -1,30 +1,20 @@
-// The latest changes of ownership in all shards, for the first page.
+// The latest changes of ownership in all shards, for the first page and for a node's page.
 // Each shard gathers its own, and they are merged here by their times.
 import type { VNode } from "preact";
 import { changeText } from "../../common/base/text/change-text.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { usePolledAll } from "./api.tsx";
+import { concerns, type Subject } from "./model/node-events.tsx";
 import { count, Failure, RangeLink, shardsOf, Table } from "./parts.tsx";
-import type { Cluster } from "./records.tsx";
+import type { Cluster, RecentEvent } from "./records.tsx";
 
 const EVERY_MS = 3_000;
 const SHOWN_MAX = 8;
 /** A longer list of nodes is cut to its first name. */
 const NAMES_CHARS_MAX = 50;
 
-interface RecentEvent {
-  readonly timeMs: string;
-  readonly keyspace: string;
-  readonly cause: string;
-  readonly reason: string;
-  readonly rangeId: string;
-  readonly count: number;
-  readonly isPartial: boolean;
-  readonly nodeIds: readonly string[];
-  readonly nodeCount: number;
-}
-
-export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
+/** With `of`, the table has only the events that concern that node. */
+export function RecentEvents({ cluster, of }: { cluster: Cluster; of?: Subject }): VNode {
   const queries = shardsOf(cluster).map((group) => ({ group }));
   const pages = usePolledAll<{ events: RecentEvent[] }>(
     "v1/directory/listEvents",
@@ -33,7 +23,12 @@ export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
   );
   const events = (pages.value ?? [])
     .flatMap((page, at) => page.events.map((event) => ({ ...event, ...queries[at] })))
+    .filter((event) => of === undefined || concerns(event, of) !== "no")
     .toSorted((a, b) => Number(b.timeMs) - Number(a.timeMs));
+  const none =
+    of === undefined
+      ? "Nothing has happened yet."
+      : "None of the latest events concerns this node. A range's page has its full history.";
   return (
     <section class="events">
       <h2>
@@ -42,7 +37,7 @@ export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
       <Failure of={pages} />
       <Table
         head={["Time", "Keyspace", "Shard", "Ranges", "Event"]}
-        empty={pages.value === undefined ? "" : "Nothing has happened yet."}
+        empty={pages.value === undefined ? "" : none}
         rows={events.slice(0, SHOWN_MAX).map((event) => [
           event.timeMs === "0"
             ? "–"
@@ -53,6 +48,9 @@ export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
           <>
             {eventText(event)}{" "}
             {event.reason !== "" && <small>({printableLine(event.reason)})</small>}
+            {of !== undefined && concerns(event, of) === "perhaps" && (
+              <small> – this node may be one of them</small>
+            )}
           </>,
         ])}
       />

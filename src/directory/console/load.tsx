@@ -2,49 +2,29 @@
 // collects them, and it reports the busiest ranges only.
 import type { VNode } from "preact";
 import { usePolledAll } from "./api.tsx";
-import { count, spansOf } from "./parts.tsx";
-import type { Bucket, Cluster, Span } from "./records.tsx";
+import { joinLoads, loadQueries, whyUnknown } from "./model/loads.tsx";
+import { count } from "./parts.tsx";
+import type { Answer, Bucket, Cluster, Load } from "./records.tsx";
 
 const LOAD_EVERY_MS = 3_000;
 
-interface Load {
-  readonly isLeader: boolean;
-  readonly ranges: readonly {
-    readonly rangeId: string;
-    readonly span?: Span;
-    readonly rates?: { readonly requests: string };
-  }[];
-}
-
-function useLoad({ keyspaces }: Cluster, keyspace: string): Load | undefined {
-  const queries = keyspaces
-    .filter(({ name }) => name === keyspace)
-    .flatMap(spansOf)
-    .map(({ group }) => ({ keyspace, group: String(group), limit: "200", askLeader: "true" }));
-  const parts = usePolledAll<Load>("v1/ownership/getLoad", queries, LOAD_EVERY_MS).value;
-  return (
-    parts && {
-      isLeader: parts.every(({ isLeader }) => isLeader),
-      ranges: parts.flatMap(({ ranges }) => ranges),
-    }
-  );
+export function useLoad({ keyspaces }: Cluster, keyspace: string): Answer<Load> {
+  const queries = keyspaces.filter(({ name }) => name === keyspace).flatMap(loadQueries);
+  const { problem, value } = usePolledAll<Load>("v1/ownership/getLoad", queries, LOAD_EVERY_MS);
+  return { value: value && joinLoads(value), problem };
 }
 
 export function RangeLoad(props: { cluster: Cluster; keyspace: string; rangeId: string }): VNode {
   const { cluster, keyspace, rangeId } = props;
-  const load = useLoad(cluster, keyspace);
+  const load = useLoad(cluster, keyspace).value;
   const rates = load?.ranges.find((range) => range.rangeId === rangeId)?.rates;
   return <>{rates === undefined ? "–" : `${rates.requests} requests/s`}</>;
 }
 
-export function LoadBars(props: {
-  cluster: Cluster;
-  keyspace: string;
-  buckets: readonly Bucket[];
-}): VNode | null {
-  const load = useLoad(props.cluster, props.keyspace);
+export function LoadBars(props: { load: Answer<Load>; buckets: readonly Bucket[] }): VNode | null {
+  const load = props.load.value;
   if (load === undefined) return null;
-  if (!load.isLeader) return <small>Load is unknown: a shard's leader does not answer.</small>;
+  if (!load.isLeader) return <small>{whyUnknown(props.load)}</small>;
   // Keys in hex sort like their bytes.
   const rates = props.buckets.map(({ span }) => {
     const [start, end] = [span?.startKey?.hex ?? "", span?.endKey?.hex ?? ""];

@@ -3,14 +3,22 @@
 import { render, type VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { type Problem, type Query, setToken, usePolled } from "./api.tsx";
+import { setToken, usePolled } from "./api.tsx";
 import { MovesPage, ServersPage } from "./cluster-pages.tsx";
 import { Graphs, type Trends, useTrends } from "./graphs.tsx";
 import { MapPage } from "./map-page.tsx";
 import { NodePage } from "./node-pages.tsx";
 import { linkTo } from "./parts.tsx";
 import { RangePage } from "./range-page.tsx";
-import type { Cluster, Health, KeyspaceList, NodeList, Status } from "./records.tsx";
+import type {
+  Cluster,
+  Health,
+  KeyspaceList,
+  NodeList,
+  Problem,
+  Query,
+  Status,
+} from "./records.tsx";
 import { usePaints } from "./remembered.tsx";
 import { Verdict } from "./verdict.tsx";
 
@@ -31,9 +39,9 @@ function useFragment(): Query {
 
 function Page(props: { cluster: Cluster; query: Query; trends: Trends }): VNode {
   const { cluster, query, trends } = props;
-  const { page, id = "" } = query;
+  const { page, id = "", keyspace } = query;
   if (page === "range") return <RangePage cluster={cluster} rangeId={id} />;
-  if (page === "node") return <NodePage cluster={cluster} nodeId={id} />;
+  if (page === "node") return <NodePage cluster={cluster} nodeId={id} keyspace={keyspace} />;
   if (page === "moves") return <MovesPage cluster={cluster} />;
   if (page === "servers") return <ServersPage cluster={cluster} />;
   return (

@@ -3,19 +3,21 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { bytesToHex } from "../../common/base/bytes.ts";
-import { textToKey } from "../../common/keys/text.ts";
-import { type Query, usePolled } from "./api.tsx";
+import { usePolled } from "./api.tsx";
 import { RecentEvents } from "./events.tsx";
+import { KeyspaceHotKeys } from "./hot-keys.tsx";
+import { useLoad } from "./load.tsx";
+import { searchedKey } from "./model/bounds.tsx";
 import { NodeTable } from "./node-pages.tsx";
-import { Command, count, Failure, linkTo, NodeLink, RangeLink, seconds } from "./parts.tsx";
-import type { Cluster, Descriptor, Keyspace } from "./records.tsx";
+import { Command, count, Failure, KeyspaceLink, NodeLink, RangeLink, seconds } from "./parts.tsx";
+import type { Cluster, Descriptor, Keyspace, Query } from "./records.tsx";
 import { Strip } from "./strip.tsx";
 
 /** Each strip is one request a second. The other keyspaces are links. */
 const STRIPS_MAX = 4;
 
 export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
-  const { keyspace: chosen, start, end } = query;
+  const { keyspace: chosen } = query;
   const shown = cluster.keyspaces
     .filter(({ name }) => name === (chosen ?? name))
     .slice(0, STRIPS_MAX);
@@ -29,34 +31,46 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
         </section>
       )}
       {shown.map((keyspace) => (
-        <section key={keyspace.name}>
-          <h2>
-            {keyspace.name}
-            <small>
-              {keyspace.uncounted ? "ranges unknown" : count(keyspace.rangeCount, "range")} ·{" "}
-              {keyspace.placement.toLowerCase()} placement · lease{" "}
-              {seconds(keyspace.leaseDurationMs)}
-              {keyspace.replicas > 1 && <Replicas keyspace={keyspace} />}
-            </small>
-            {(start ?? end) !== undefined && (
-              <a href={linkTo({ page: "map", keyspace: keyspace.name })}>Zoom out</a>
-            )}
-          </h2>
-          <Strip cluster={cluster} keyspace={keyspace.name} start={start} end={end} />
-          <Search cluster={cluster} keyspace={keyspace} />
-        </section>
+        <KeyspaceMap key={keyspace.name} cluster={cluster} keyspace={keyspace} query={query} />
       ))}
       {others.length > 0 && (
         <p class="legend">
           Other keyspaces:
           {others.map(({ name }) => (
-            <a href={linkTo({ page: "map", keyspace: name })}>{name}</a>
+            <KeyspaceLink name={name} />
           ))}
         </p>
       )}
       <NodeTable cluster={cluster} />
       <RecentEvents cluster={cluster} />
     </>
+  );
+}
+
+function KeyspaceMap(props: { cluster: Cluster; keyspace: Keyspace; query: Query }): VNode {
+  const { cluster, keyspace } = props;
+  const { keyspace: chosen, start, end } = props.query;
+  const load = useLoad(cluster, keyspace.name);
+  return (
+    <section>
+      <h2>
+        {keyspace.name}
+        <small>
+          {keyspace.uncounted ? "ranges unknown" : count(keyspace.rangeCount, "range")} ·{" "}
+          {keyspace.placement.toLowerCase()} placement · lease {seconds(keyspace.leaseDurationMs)}
+          {keyspace.replicas > 1 && <Replicas keyspace={keyspace} />}
+        </small>
+        {(start ?? end) !== undefined && <KeyspaceLink name={keyspace.name} text="Zoom out" />}
+      </h2>
+      <Strip cluster={cluster} keyspace={keyspace.name} load={load} start={start} end={end} />
+      <Search cluster={cluster} keyspace={keyspace} />
+      <KeyspaceHotKeys
+        cluster={cluster}
+        keyspace={keyspace}
+        load={load}
+        isOpen={chosen !== undefined}
+      />
+    </section>
   );
 }
 
@@ -76,17 +90,17 @@ function Replicas({
 
 function Search({ cluster, keyspace }: { cluster: Cluster; keyspace: Keyspace }): VNode {
   const [text, setText] = useState("");
-  const key = textToKey(text);
+  const key = searchedKey(text, keyspace);
   return (
     <div class="search">
       <input
         type="search"
         aria-label={`Find a key in ${keyspace.name}`}
-        placeholder="Who owns this key?"
+        placeholder={`Who owns this ${keyspace.hashFunction === "GIVEN" ? "hash token" : "key"}?`}
         onInput={(event) => setText(event.currentTarget.value)}
       />
       <output>
-        {!key.ok && <span class="failure">{key.error}</span>}
+        {!key.ok && text !== "" && <span class="failure">{key.error}</span>}
         {key.ok && text !== "" && (
           <Found cluster={cluster} keyspace={keyspace} hex={bytesToHex(key.value)} />
         )}

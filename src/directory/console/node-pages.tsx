@@ -1,20 +1,24 @@
 // The table of storage nodes, and the page of one node.
-// A node's page shows the map with the other owners dimmed.
+// A node's page shows what the node owns, its load, its hot keys and its recent events.
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
+import { RecentEvents } from "./events.tsx";
+import { NodeKeyspaces, NodeRanges, useHoldings } from "./holdings.tsx";
+import { NodeHotKeys } from "./hot-keys.tsx";
+import type { Holding } from "./model/holdings.tsx";
 import { compareNames } from "./model/paints.tsx";
 import { Command, count, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
 import type { Cluster, StorageNode } from "./records.tsx";
-import { Strip } from "./strip.tsx";
 
-const STRIPS_MAX = 4;
 /** A longer table is folded, and gets a filter. */
 const ROWS_MAX = 12;
 
-function stateOf(cluster: Cluster, { draining, nodeId }: StorageNode): VNode {
-  const state = healthOf(cluster, nodeId)?.state ?? "unknown";
+function stateOf(cluster: Cluster, { draining, nodeId, sessionOpen }: StorageNode): VNode {
+  // Without a verdict, the list of nodes still shows which have left, as it does in the CLI.
+  const seemsGone = cluster.unavailableGroups.length === 0 && !sessionOpen && draining === true;
+  const state = healthOf(cluster, nodeId)?.state ?? (seemsGone ? "left" : "unknown");
   return (
     <>
       {troubleOf(cluster, nodeId) ?? state}
@@ -123,9 +127,25 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
   );
 }
 
-export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string }): VNode {
+interface PageProps {
+  readonly cluster: Cluster;
+  readonly nodeId: string;
+  /** The page shows the ranges of this keyspace, or else those of the node's first. */
+  readonly keyspace: string | undefined;
+}
+
+export function NodePage(props: PageProps): VNode {
+  const { cluster, nodeId } = props;
   const node = cluster.nodes.find((one) => one.nodeId === nodeId);
   if (node === undefined) return <p class="quiet">No node {printableLine(nodeId)} is listed.</p>;
+  return <ListedNode key={nodeId} {...props} node={node} />;
+}
+
+function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: StorageNode }): VNode {
+  const holdings = useHoldings(cluster, node);
+  const held = holdings.value?.held ?? [];
+  const chosen = held.find((one) => one.keyspace.name === keyspace) ?? held[0];
+  const rangeIds = new Set(held.flatMap(({ ranges }) => ranges.map(({ rangeId }) => rangeId)));
   return (
     <>
       <section>
@@ -134,6 +154,8 @@ export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string
           of={{
             State: stateOf(cluster, node),
             Ranges: rangesOf(cluster, node) ?? "unknown",
+            Copies: Number(healthOf(cluster, nodeId)?.copies) || "–",
+            "Load (1 min)": loadOf(cluster, nodeId, held),
             Incarnation: node.incarnation,
             Zone: node.zone || "–",
             Addresses: addressesOf(node),
@@ -145,12 +167,21 @@ export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string
           line={commandLine(node.draining === true ? "node undrain" : "node drain", [nodeId])}
         />
       </section>
-      {cluster.keyspaces.slice(0, STRIPS_MAX).map(({ name }) => (
-        <section key={name}>
-          <h2>Its ranges in {name}</h2>
-          <Strip cluster={cluster} keyspace={name} nodeId={nodeId} />
-        </section>
-      ))}
+      <NodeKeyspaces node={node} holdings={holdings} chosen={chosen} />
+      {chosen !== undefined && <NodeRanges cluster={cluster} nodeId={nodeId} holding={chosen} />}
+      {held.length > 0 && <NodeHotKeys held={held} nodeId={nodeId} />}
+      <RecentEvents cluster={cluster} of={{ nodeId, rangeIds }} />
     </>
   );
+}
+
+/** The rate covers all keyspaces. The most that the node can serve is known only to operators. */
+function loadOf(cluster: Cluster, nodeId: string, held: readonly Holding[]): string {
+  const health = healthOf(cluster, nodeId);
+  if (health === undefined || health.state === "unknown") return "unknown";
+  if (health.requestsPerSecond === undefined) return "not reported";
+  const nodes = held.flatMap(({ load }) => load.value?.nodes ?? []);
+  const most = Number(nodes.find((one) => one.nodeId === nodeId)?.maxRequestsPerSecond ?? 0);
+  const rate = `${count(health.requestsPerSecond, "request")}/s`;
+  return most === 0 ? rate : `${rate} of at most ${most.toLocaleString("en")}`;
 }

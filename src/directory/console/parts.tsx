@@ -3,9 +3,9 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { type Polled, type Query, queryText } from "./api.tsx";
+import { type Polled, queryText } from "./api.tsx";
 import { COLOURS } from "./model/paints.tsx";
-import type { Cluster, Keyspace, NodeHealth } from "./records.tsx";
+import type { Cluster, Keyspace, NodeHealth, Query } from "./records.tsx";
 
 const STATE_LEVELS: Readonly<Record<string, string>> = {
   unreachable: "critical",
@@ -77,6 +77,10 @@ export function RangeLink({ rangeId }: { rangeId: string }): VNode {
   return <a href={linkTo({ page: "range", id: rangeId })}>{rangeId}</a>;
 }
 
+export function KeyspaceLink({ name, text = name }: { name: string; text?: string }): VNode {
+  return <a href={linkTo({ page: "map", keyspace: name })}>{text}</a>;
+}
+
 export function Failure({ of: { problem } }: { of: Polled<unknown> }): VNode | null {
   return problem === undefined ? null : <p class="failure">{printableLine(problem.message)}</p>;
 }
@@ -85,8 +89,12 @@ export function Table(props: {
   head: readonly string[];
   rows: readonly (readonly ComponentChildren[])[];
   empty: string;
+  /** A longer table shows only this many rows, until a button unfolds it. */
+  foldAt?: number;
 }): VNode {
-  if (props.rows.length === 0) return <p class="quiet">{props.empty}</p>;
+  const { foldAt = Infinity, rows } = props;
+  const [showsAll, setShowsAll] = useState(false);
+  if (rows.length === 0) return <p class="quiet">{props.empty}</p>;
   return (
     <div class="scroll">
       <table>
@@ -98,7 +106,7 @@ export function Table(props: {
           </tr>
         </thead>
         <tbody>
-          {props.rows.map((row) => (
+          {rows.slice(0, showsAll ? undefined : foldAt).map((row) => (
             <tr>
               {row.map((cell) => (
                 <td>{printable(cell)}</td>
@@ -107,6 +115,11 @@ export function Table(props: {
           ))}
         </tbody>
       </table>
+      {rows.length > foldAt && (
+        <button aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
+          {showsAll ? `Show the first ${foldAt}` : `Show all ${rows.length.toLocaleString("en")}`}
+        </button>
+      )}
     </div>
   );
 }

@@ -48,6 +48,7 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
     buckets: "1",
   });
   const refusesWrites = summary.value?.buckets[0]?.owners.some((one) => one.refusingCount);
+  const hashed = isHashed(cluster, keyspace);
   const other = eligibleNode(cluster, descriptor);
   const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
   return (
@@ -63,7 +64,7 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
       )}
       <Facts
         of={{
-          Keys: <code>{spanText(descriptor.span, isHashed(cluster, keyspace))}</code>,
+          [hashed ? "Hash tokens" : "Keys"]: <code>{spanText(descriptor.span, hashed)}</code>,
           Owner: <NodeLink cluster={cluster} nodeId={owner?.nodeId} />,
           Epoch: descriptor.epoch,
           Lease: owner === undefined ? "–" : `${seconds(answer.leaseRemainingMs)} left`,

@@ -2,6 +2,21 @@
 // The proto files document each field.
 import type { Verdict } from "../../common/base/verdict.ts";
 
+export type Query = Readonly<Record<string, string | undefined>>;
+
+/** A list stands for a parameter that is repeated. */
+export type ListQuery = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+export interface Problem {
+  readonly reason: string;
+  readonly message: string;
+}
+
+export interface Answer<T> {
+  readonly value?: T | undefined;
+  readonly problem?: Problem | undefined;
+}
+
 export interface Key {
   readonly hex: string;
 }
@@ -78,6 +93,40 @@ export interface KeyspaceList extends Listing {
 
 export interface NodeList extends Listing {
   readonly nodes: readonly StorageNode[];
+}
+
+export interface BusyKey {
+  readonly key?: Key;
+  readonly name?: Key;
+  readonly rangeId: string;
+  readonly nodeId: string;
+  readonly requestsPerSecond: string;
+}
+
+export interface Load {
+  readonly isLeader: boolean;
+  readonly isWarm: boolean;
+  readonly requestsPerSecond: string;
+  readonly ranges: readonly {
+    readonly rangeId: string;
+    readonly nodeId: string;
+    readonly span?: Span;
+    readonly rates?: { readonly requests: string };
+  }[];
+  readonly keys: readonly BusyKey[];
+  readonly nodes: readonly { readonly nodeId: string; readonly maxRequestsPerSecond: string }[];
+}
+
+export interface RecentEvent {
+  readonly timeMs: string;
+  readonly keyspace: string;
+  readonly cause: string;
+  readonly reason: string;
+  readonly rangeId: string;
+  readonly count: number;
+  readonly isPartial: boolean;
+  readonly nodeIds: readonly string[];
+  readonly nodeCount: number;
 }
 
 export interface Move {

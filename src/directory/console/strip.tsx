@@ -18,7 +18,7 @@ import {
   spansOf,
   troubleOf,
 } from "./parts.tsx";
-import type { Bucket, Cluster } from "./records.tsx";
+import type { Answer, Bucket, Cluster, Load } from "./records.tsx";
 
 const WIDE_PX = 700;
 const LABELLED_BUCKETS_MAX = 32;
@@ -31,6 +31,7 @@ const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 
 interface Props {
   readonly cluster: Cluster;
   readonly keyspace: string;
+  readonly load: Answer<Load>;
   /** In hex. */
   readonly start?: string | undefined;
   readonly end?: string | undefined;
@@ -74,7 +75,7 @@ function targetOf(keyspace: string, { rangeCount, firstRangeId, span }: Bucket):
   return linkTo({ page: "map", keyspace, start, end });
 }
 
-export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
+export function Strip({ cluster, keyspace, load, start, end, nodeId }: Props): VNode {
   const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
     keyspace,
     "span.startKey.hex": start,
@@ -94,7 +95,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
   const caption = summary.value === undefined ? "" : `${count(total, "range")}. ${hint}`;
   return (
     <div>
-      <LoadBars cluster={cluster} keyspace={keyspace} buckets={buckets} />
+      <LoadBars load={load} buckets={buckets} />
       <div
         class="strip"
         data-wide={buckets.length <= WIDE_BUCKETS_MAX}
@@ -199,7 +200,7 @@ function Shards({
   buckets,
   cluster,
   keyspace,
-}: Props & { buckets: readonly Bucket[] }): VNode | null {
+}: Pick<Props, "cluster" | "keyspace"> & { buckets: readonly Bucket[] }): VNode | null {
   if (shardsOf(cluster).length + cluster.unavailableGroups.length < 2) return null;
   const spans = cluster.keyspaces.filter(({ name }) => name === keyspace).flatMap(spansOf);
   // Keys in hex sort like their bytes.

@@ -4,7 +4,9 @@ import { rm } from "node:fs/promises";
 import path from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type * as library from "../../../src/index.ts";
 import { there } from "../../there.ts";
+import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import type { Verbs } from "../../kit/processes/verbs.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
@@ -252,6 +254,48 @@ test("the graph of grants shows those of the planner", async () => {
     return await graph("Grants/s").textContent();
   };
   await expect.poll(grantMore, { timeout: WAIT_MS, interval: 1_500 }).toMatch(/peak (0\.)?[1-9]/);
+});
+
+test("a node's page shows its own keyspace, load, hot keys and events", async () => {
+  await verbs.must("keyspace create zoo --kind hash --partitions 4 --data none --placement manual");
+  const cadastre = moduleOf<typeof library>(TODAY, "index.js").connect(cluster.endpoints.join());
+  const place = { address: "127.0.0.1:1", dataDir: path.join(cluster.dir, "z1") };
+  const node = await cadastre.join({ id: "z1", keyspaces: ["zoo"], ...place });
+  await verbs.must("grant --keyspace zoo --all --to z1");
+  const routes = await cadastre.routes("zoo");
+  const send = (): Promise<unknown> =>
+    routes.withOwner(MARKUP, ({ claim }) => node.run(claim, () => "ok"));
+  const traffic = setInterval(() => void send().catch(() => {}), 50);
+  const section = (name: RegExp): Locator =>
+    page.locator("section", { has: page.getByRole("heading", { name }) });
+  try {
+    await page.goto(`${origin}/#page=node&id=z1`);
+    await expectText(section(/^Its keyspaces/).locator("table"), /nodezoo4 of 4[1-9]\d*$/);
+    await page.getByRole("cell", { name: "[-4611686018427387904, 0)" }).waitFor();
+    await expectText(page.locator("dl"), /Load \(1 min\)[1-9]\d* requests?\/s/);
+    await section(/^Hot keys/)
+      .getByRole("cell", { name: MARKUP })
+      .waitFor();
+    await expectText(section(/^Recent events/).locator("tbody"), /^[^a-z]+zoo\d+ ranges[^:]+z1 $/);
+    await page.getByRole("link", { name: "Open the keyspace" }).click();
+    await page
+      .locator("details")
+      .getByRole("row", { name: /^<img\S+ \S+ z1 / })
+      .waitFor();
+    expect(await page.locator("img").count()).toBe(0);
+    await verbs.must("keyspace delete zoo --yes --force");
+    await node.leave();
+    await page
+      .getByRole("row", { name: /^z1 left 0/ })
+      .getByRole("link")
+      .click();
+    await page.getByText("This node owns no range, because it has no session.").waitFor();
+    await page.goBack();
+  } finally {
+    clearInterval(traffic);
+    await node.abandon();
+    await cadastre.close();
+  }
 });
 
 test("hundreds of nodes are folded, and can be filtered", async () => {

@@ -1,8 +1,11 @@
 // The bounds that the JSON API sends, as the CLI prints them.
 // The modules of this folder use neither the DOM nor Preact, so their tests need no browser.
 import { type Bytes, EMPTY_BYTES, hexToBytes } from "../../../common/base/bytes.ts";
+import { ok, type Result } from "../../../common/base/result.ts";
 import * as shared from "../../../common/keys/bound-text.ts";
-import type { Key, Span } from "../records.tsx";
+import { textToKey } from "../../../common/keys/text.ts";
+import { textToToken, tokenToKey } from "../../../common/keys/token.ts";
+import type { Key, Keyspace, Span } from "../records.tsx";
 
 /** `open` stands for a bound that is absent or empty. */
 export function boundText(key: Key | undefined, open: string, isHashed: boolean): string {
@@ -13,6 +16,16 @@ export function boundText(key: Key | undefined, open: string, isHashed: boolean)
 export function spanText(span: Span | undefined, isHashed: boolean): string {
   const [startKey = EMPTY_BYTES, endKey] = [bytesOf(span?.startKey), bytesOf(span?.endKey)];
   return shared.spanText({ startKey, endKey }, isHashed ? "hash" : "range");
+}
+
+/** A keyspace whose callers supply the hash tokens is searched by a token, in decimal. */
+export function searchedKey(
+  text: string,
+  { hashFunction }: Pick<Keyspace, "hashFunction">,
+): Result<Bytes, string> {
+  if (hashFunction !== "GIVEN" || text.startsWith("hex:")) return textToKey(text);
+  const token = textToToken(text);
+  return token.ok ? ok(tokenToKey(token.value)) : token;
 }
 
 function bytesOf(key: Key | undefined): Bytes | undefined {
