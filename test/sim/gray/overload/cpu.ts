@@ -8,7 +8,10 @@
 
 import type { MonotonicMs } from "../../../../src/common/base/brands.ts";
 import type { Clock, Timers } from "../../../../src/directory/replica/ports.ts";
-import { SLICE_MS } from "../../../../src/directory/server/transport/grpc/call-slices.ts";
+import {
+  SLICE_MS,
+  SLICE_MS_MAX,
+} from "../../../../src/directory/server/transport/grpc/call-slices.ts";
 import type { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 
 export interface Job {
@@ -37,6 +40,8 @@ export class Cpu implements Clock, Timers {
   };
   #phase = 0;
   #sliceEndMs = 0;
+  /** When the last slice ended, if it left calls waiting. */
+  #leftWaitingAtMs: number | undefined;
   /** What is left of the present phase. */
   #batch: Job[] = [];
   /** Work that has been done, and has not yet taken its time. */
@@ -154,9 +159,12 @@ export class Cpu implements Clock, Timers {
     )
       this.#batch = takeFirst(calls, true);
     for (let tries = 0; tries < PHASES.length && this.#batch.length === 0; tries++) {
+      if (PHASES[this.#phase] === "calls")
+        this.#leftWaitingAtMs = calls.length > 0 ? this.nowMs() : undefined;
       this.#phase = (this.#phase + 1) % PHASES.length;
       const phase = PHASES[this.#phase] ?? "timers";
-      this.#sliceEndMs = this.nowMs() + SLICE_MS;
+      const restMs = this.nowMs() - (this.#leftWaitingAtMs ?? this.nowMs());
+      this.#sliceEndMs = this.nowMs() + Math.min(Math.max(SLICE_MS, restMs), SLICE_MS_MAX);
       this.#batch =
         phase === "calls"
           ? [...takeFirst(calls, false), ...takeFirst(calls, true)]
