@@ -1,4 +1,5 @@
-// The cluster's problems as `status`, `keyspace show` and `node show` print them.
+// The cluster's problems as `status`, `keyspace show` and `node show` print them. A cause can
+// quote a node or a client, so its control characters are escaped.
 import { printableLine } from "../../common/base/text/printable.ts";
 import type { Problem } from "../../common/wire/api.ts";
 import type { JsonValue } from "../context.ts";

@@ -4,6 +4,7 @@
 import type { VNode } from "preact";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { leadingCause } from "../../common/base/verdict.ts";
+import { nodeOfProblem } from "../verdict/subjects.ts";
 import { usePolled } from "./api.tsx";
 import { useMoves } from "./cluster-pages.tsx";
 import { count, linkTo } from "./parts.tsx";
@@ -86,10 +87,8 @@ function sentence(text: string): string {
 }
 
 function detailsOf({ keyspaces: [keyspace], kind, subject }: ListedProblem): string {
-  const isShared = kind === "diskLow" || kind === "certificateExpiring";
-  const isOfNode = isShared && !subject.startsWith("server ");
-  if (kind.startsWith("node") || kind.startsWith("store") || isOfNode)
-    return linkTo({ page: "node", id: subject });
+  const nodeId = nodeOfProblem({ kind, subject });
+  if (nodeId !== undefined) return linkTo({ page: "node", id: nodeId });
   if (kind === "moveStuck" || kind === "copiesMissing") return linkTo({ page: "moves" });
   return linkTo(keyspace === undefined ? { page: "servers" } : { page: "map", keyspace });
 }

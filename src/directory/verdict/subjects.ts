@@ -1,4 +1,7 @@
-/** Which problems are about one storage node. A node, a keyspace and a server may share a name. */
+/**
+ * Which problems are about one storage node. The subject alone does not tell, because a node may
+ * have the same name as a keyspace, a shard or a server.
+ */
 
 import type { Problem } from "../../common/wire/api.ts";
 import { type ProblemKind, SERVER_SUBJECT } from "./problems.ts";

@@ -31,7 +31,7 @@ export const HEADLINES: readonly Headline[] = [
   ["overload", "Goodput under overload", "unary grants offered at three times the capacity"],
 ];
 
-/** A row's name, what it measures, and what it is compared with, in words that the README defines. */
+/** A row's name, what it measures and what it is compared with, in the README's words. */
 type ReadmeRow = readonly [name: string, ours: string, peer: string];
 
 /** The README takes its wins and its losses from here, the earlier ones first. */

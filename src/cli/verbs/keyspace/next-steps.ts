@@ -13,7 +13,7 @@ export function nextSteps({ dataKind, name, placement, replicas = 1 }: KeyspaceR
   return [
     ...lines,
     "Its data is local with one copy, so the ranges of a node that stops wait for that node.",
-    "  For ranges that any node can take over, create a keyspace with --data none or --data shared.",
+    "  If any node may take them over, create the keyspace with --data none or --data shared.",
   ];
 }
 
