@@ -160,6 +160,7 @@ test("a line without end is handed on in pieces", () => {
 test("what is printed when ready has addresses, folder, pids and three commands", () => {
   const words = readyWords({
     name: "dev",
+    clusterId: "0123456789abcdef",
     folder: "/data dir",
     servers: [{ id: 1, grpc: "h:1", peer: "h:2", http: "h:3", pid: 42, startMark: "" }],
     tookMs: 1_234,
@@ -175,7 +176,7 @@ test("what is printed when ready has addresses, folder, pids and three commands"
     "  npx cadastre status --endpoints h:1",
     "  npx cadastre keyspace create demo --kind hash --partitions 4 --data none --placement auto" +
       " --endpoints h:1",
-    "  npx cadastre node run n1 --keyspace demo --data-dir '/data dir/node-n1' --endpoints h:1",
+    "  npx cadastre node run n1 --keyspace demo --data-dir '/data dir/n1-01234567' --endpoints h:1",
     "Ctrl-C stops the cluster and keeps its data.",
   ]);
 });

@@ -7,6 +7,10 @@ import { countText } from "./table.ts";
 
 const PROBLEMS_SHOWN = 20;
 
+/** Without it, a listing that lacks the problems would look like that of a healthy cluster. */
+export const PROBLEMS_UNKNOWN =
+  "Problems were not checked: this endpoint did not list them. See `cadastre status`.";
+
 /** Each problem has one line with what to do, and one below it with the detail. */
 export function problemLines(problems: readonly Problem[]): string[] {
   const shown = problems.slice(0, PROBLEMS_SHOWN);

@@ -145,6 +145,7 @@ function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: Sto
   const holdings = useHoldings(cluster, node);
   const held = holdings.value?.held ?? [];
   const chosen = held.find((one) => one.keyspace.name === keyspace) ?? held[0];
+  const ownedCount = rangesOf(cluster, node);
   const rangeIds = new Set(held.flatMap(({ ranges }) => ranges.map(({ rangeId }) => rangeId)));
   return (
     <>
@@ -153,7 +154,7 @@ function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: Sto
         <Facts
           of={{
             State: stateOf(cluster, node),
-            Ranges: rangesOf(cluster, node) ?? "unknown",
+            Ranges: ownedCount === undefined ? "unknown" : Number(ownedCount).toLocaleString("en"),
             Copies: Number(healthOf(cluster, nodeId)?.copies) || "–",
             "Load (1 min)": loadOf(cluster, nodeId, held),
             Incarnation: node.incarnation,

@@ -1,8 +1,9 @@
 /**
- * Which problems are about one storage node. The subject alone does not tell, because a node may
- * have the same name as a keyspace, a shard or a server.
+ * Which problems concern one storage node or one keyspace. The subject alone does not tell, because
+ * a node may have the same name as a keyspace, a shard or a server.
  */
 
+import { ROOT_GROUP } from "../../common/base/brands.ts";
 import type { Problem } from "../../common/wire/api.ts";
 import { type ProblemKind, SERVER_SUBJECT } from "./problems.ts";
 
@@ -27,4 +28,20 @@ export function nodeOfProblem({
   subject,
 }: Pick<Problem, "kind" | "subject">): string | undefined {
   return NODE_KINDS.has(kind) && !subject.startsWith(SERVER_SUBJECT) ? subject : undefined;
+}
+
+/** These stop grants in the whole cluster, and name no keyspace. */
+const CLUSTER_KINDS: ReadonlySet<string> = new Set<ProblemKind>(["restoreWaits", "stateLost"]);
+/** The subject of these is a group. While one lasts, that group's other problems are unknown. */
+const GROUP_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
+  "noLeader",
+  "noQuorum",
+  "shardSilent",
+  "shardUnchecked",
+]);
+
+/** Whether the problem affects everything in these shards. Without `shards`, any shard counts. */
+export function isGeneral({ kind, subject }: Problem, shards?: readonly number[]): boolean {
+  if (!GROUP_KINDS.has(kind)) return CLUSTER_KINDS.has(kind);
+  return shards === undefined || [ROOT_GROUP, ...shards].includes(Number(subject));
 }

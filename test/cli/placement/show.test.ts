@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { OWNERS_COUNTED_MAX } from "../../../src/cli/verbs/keyspace/show.ts";
 import { problemsOf } from "../../../src/directory/verdict/problems.ts";
-import { nodeOfProblem } from "../../../src/directory/verdict/subjects.ts";
+import { isGeneral, nodeOfProblem } from "../../../src/directory/verdict/subjects.ts";
 import { there } from "../../there.ts";
 import { failureOf, Operator } from "./operator.ts";
 
@@ -46,16 +46,16 @@ describe("keyspace show", () => {
     const operator = await clusterOf("b", "a");
     await operator.must("keyspace update kv --balance-by load");
     expect((await operator.must("keyspace show kv")).split("\n")).toEqual([
-      "keyspace         kv",
-      "state            ready",
-      "kind             hash, xxh64",
-      "data             none",
-      "mode             exclusive",
-      "lease            10s, renewed every 3.3s",
-      "placement        auto",
-      "balancing        balanced by load, the balancer acts, no splits by size",
-      "metadata shards  1",
-      "ranges           4, all owned",
+      "keyspace   kv",
+      "state      ready",
+      "kind       hash, xxh64",
+      "data       none",
+      "mode       exclusive",
+      "lease      10s, renewed every 3.3s",
+      "placement  auto",
+      "balancing  balanced by load, the balancer acts, no splits by size",
+      "shard ids  1",
+      "ranges     4, all owned",
       "",
       "OWNER  RANGES",
       "a           2",
@@ -134,4 +134,15 @@ describe("node show", () => {
     const ofNodes = problems.filter((problem) => nodeOfProblem(problem) !== undefined);
     expect(ofNodes.map(({ kind }) => kind)).toEqual(["diskLow", "nodeDown"]);
   });
+});
+
+test("a keyspace shares the problems of the cluster, the root and its own shards", () => {
+  const problems = problemsOf([
+    ...["0", "1", "2"].map((subject) => ({ kind: "noQuorum" as const, subject, cause: "" })),
+    { kind: "restoreWaits", subject: "reports", cause: "" },
+    { kind: "serverDown", subject: "2", cause: "" },
+  ]);
+  const shared = problems.filter((one) => isGeneral(one, [2]));
+  expect(shared.map(({ subject }) => subject)).toEqual(["0", "2", "reports"]);
+  expect(problems.filter((one) => isGeneral(one))).toHaveLength(4);
 });

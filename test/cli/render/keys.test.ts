@@ -1,5 +1,6 @@
 // Keys and spans in the form of their keyspace.
 import { expect, test } from "vitest";
+import { unnamedKeyText } from "../../../src/common/keys/bound-text.ts";
 import { hexToBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { keyJson, readKey, readSpan, spanJson, spanText } from "../../../src/cli/render/keys.ts";
@@ -43,4 +44,11 @@ test("a span is read as text and as tokens at once, each with its own order", ()
   expect(readSpan("..").hash).toMatchObject({ ok: true, value: { endKey: undefined } });
   expect(readSpan("-inf..0").hash.ok).toBe(true);
   expect(readSpan("a..b").hash).toMatchObject({ ok: false });
+});
+
+test.each([
+  ["8000000000000007", "(token 7)"],
+  ["80000000000000076161", "aa (token 7)"],
+])("the unnamed hot key %s is shown as %s", (hex, text) => {
+  expect(unnamedKeyText(Buffer.from(hex, "hex"))).toBe(text);
 });

@@ -8,6 +8,7 @@ import type { ClusterServerEntry } from "./cluster-file.ts";
 
 export function readyWords(args: {
   readonly name: string;
+  readonly clusterId: string;
   readonly folder: string;
   readonly servers: readonly ClusterServerEntry[];
   readonly tookMs: number;
@@ -20,7 +21,8 @@ export function readyWords(args: {
   const { servers, command, endpointsFlag, tls } = args;
   const scheme = tls === undefined ? "http" : "https";
   const count = serverCount(servers.length);
-  const nodeData = shellWord(path.join(args.folder, "node-n1"));
+  // A node's directory belongs to one cluster, and `dev --fresh` starts another in this folder.
+  const nodeData = shellWord(path.join(args.folder, `n1-${args.clusterId.slice(0, 8)}`));
   const verbs = [
     "status",
     "keyspace create demo --kind hash --partitions 4 --data none --placement auto",

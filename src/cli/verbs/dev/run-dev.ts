@@ -199,6 +199,7 @@ function sayReady(prepared: Prepared, launcher: Launcher, startedAtMs: number): 
   const endpoints = ` ${optionText("endpoints", servers.map(({ grpc }) => grpc).join(","))}`;
   const words = readyWords({
     name: marker.name,
+    clusterId: marker.clusterId,
     folder,
     servers,
     tookMs: performance.now() - startedAtMs,

@@ -46,11 +46,7 @@ export async function findKeyspace(
 ): Promise<KeyspaceRecord> {
   const { keyspaces } = await listAllKeyspaces(client, options);
   const [only, ...others] = keyspaces;
-  if (name !== undefined) {
-    const found = keyspaces.find((keyspace) => keyspace.name === name);
-    if (found !== undefined) return found;
-    throw noSuchKeyspace(name, keyspaces);
-  }
+  if (name !== undefined) return keyspaceNamed(keyspaces, name);
   if (only === undefined) {
     throw new CliError({
       message: "there is no keyspace yet",
@@ -63,6 +59,12 @@ export async function findKeyspace(
     `there are ${keyspaces.length} keyspaces`,
     `name one with --keyspace: ${namesText(keyspaces)}`,
   );
+}
+
+export function keyspaceNamed(keyspaces: readonly KeyspaceRecord[], name: string): KeyspaceRecord {
+  const found = keyspaces.find((keyspace) => keyspace.name === name);
+  if (found !== undefined) return found;
+  throw noSuchKeyspace(name, keyspaces);
 }
 
 function noSuchKeyspace(name: string, keyspaces: readonly KeyspaceRecord[]): CliError {

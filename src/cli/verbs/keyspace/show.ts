@@ -3,22 +3,27 @@
 import type { Command } from "commander";
 import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
-import type { GetBalancerAnswer, KeyspaceRecord, Problem } from "../../../common/wire/api.ts";
-import { EXIT } from "../../../common/wire/errors.ts";
+import type {
+  GetBalancerAnswer,
+  KeyspaceRecord,
+  PartialAnswer,
+  Problem,
+} from "../../../common/wire/api.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
+import { isGeneral } from "../../../directory/verdict/subjects.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type { CliContext, JsonValue } from "../../context.ts";
 import { addExamples } from "../../messages/help.ts";
 import { durationToText } from "../../render/duration.ts";
 import { keyspaceJson } from "../../render/json.ts";
-import { problemJson, problemLines } from "../../render/problems.ts";
+import { problemJson, problemLines, PROBLEMS_UNKNOWN } from "../../render/problems.ts";
 import { fieldLines, groupDigits, paragraphs, tableLines } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
-import { findKeyspace } from "../directory/keyspaces.ts";
+import { keyspaceNamed, listAllKeyspaces } from "../directory/keyspaces.ts";
 import { askVerdict } from "../directory/nodes.ts";
-import { unlessRefused } from "../directory/partial.ts";
+import { notePartial, unlessRefused } from "../directory/partial.ts";
 import { rangePages } from "../directory/ranges.ts";
 import { balancingText } from "./balancing-options.ts";
 import { dataText } from "./copy-options.ts";
@@ -37,6 +42,8 @@ interface OwnerCount {
 
 interface KeyspaceDetails {
   readonly keyspace: KeyspaceRecord;
+  /** Names only the shards of this keyspace. */
+  readonly partial: PartialAnswer;
   /** Undefined if the keyspace has too many ranges, or if one of its shards does not answer. */
   readonly owners: readonly OwnerCount[] | undefined;
   /** Undefined for manual placement, and if the server does not tell. */
@@ -70,7 +77,11 @@ async function readDetails(
   name: string,
   call: CallOptions,
 ): Promise<KeyspaceDetails> {
-  const keyspace = await findKeyspace(client, name, { ...call, withCounts: true });
+  const all = await listAllKeyspaces(client, { ...call, withCounts: true });
+  const keyspace = keyspaceNamed(all.keyspaces, name);
+  const shards = spansOf(keyspace).map(({ group }) => group);
+  const silent = all.unavailableGroups?.filter((group) => shards.includes(group)) ?? [];
+  const partial = silent.length === 0 ? {} : { unavailableGroups: silent };
   const isReadable = !keyspace.uncounted && !keyspace.deleting && keyspace.state === "ready";
   const countsOwners = isReadable && keyspace.rangeCount <= OWNERS_COUNTED_MAX;
   const [owners, balancer, verdict] = await Promise.all([
@@ -80,12 +91,14 @@ async function readDetails(
       : undefined,
     askVerdict(client, call),
   ]);
-  const problems = verdict?.problems.filter(({ keyspaces }) => keyspaces.includes(name));
-  if (owners === undefined) return { keyspace, owners, balancer, problems };
+  const problems = verdict?.problems.filter(
+    (one) => one.keyspaces.includes(name) || isGeneral(one, shards),
+  );
+  if (owners === undefined) return { keyspace, partial, owners, balancer, problems };
   // Ranges change hands between two calls, so all the counts come from the one listing.
   const { rangeCount, unownedCount } = owners;
   const counted = { ...keyspace, rangeCount, unownedCount };
-  return { keyspace: counted, owners: owners.byNode, balancer, problems };
+  return { keyspace: counted, partial, owners: owners.byNode, balancer, problems };
 }
 
 async function countOwners(
@@ -109,7 +122,8 @@ async function countOwners(
   return { byNode, rangeCount, unownedCount };
 }
 
-function detailsJson({ balancer, keyspace, owners, problems }: KeyspaceDetails): JsonValue {
+function detailsJson(details: KeyspaceDetails): JsonValue {
+  const { balancer, keyspace, owners, partial, problems } = details;
   return {
     keyspace: keyspaceJson(keyspace),
     owners:
@@ -123,6 +137,7 @@ function detailsJson({ balancer, keyspace, owners, problems }: KeyspaceDetails):
             splitBytes: String(balancer.splitBytes),
           },
     problems: problems?.map(problemJson) ?? null,
+    ...partial,
   };
 }
 
@@ -143,7 +158,7 @@ function detailsText(details: KeyspaceDetails, color: boolean): string {
     ["placement", placementText(keyspace)],
     ...(balancer === undefined ? [] : [["balancing", balancingText(balancer)] as const]),
     [
-      "metadata shards",
+      "shard ids",
       spansOf(keyspace)
         .map(({ group }) => group)
         .join(", "),
@@ -157,12 +172,10 @@ function detailsText(details: KeyspaceDetails, color: boolean): string {
 }
 
 /** Says what the output lacks, and how ranges that the cluster does not place get an owner. */
-function noteGaps(context: CliContext, { keyspace }: KeyspaceDetails): void {
-  if (keyspace.uncounted === true) {
-    context.note("This is incomplete: a metadata shard did not answer. See `cadastre status`.");
-    context.setExitCode(EXIT.unavailable);
-    return;
-  }
+function noteGaps(context: CliContext, { keyspace, partial, problems }: KeyspaceDetails): void {
+  notePartial(context, partial);
+  if (problems === undefined) context.note(PROBLEMS_UNKNOWN);
+  if (keyspace.uncounted === true) return;
   if (keyspace.rangeCount > OWNERS_COUNTED_MAX) {
     const list = commandLine("range list", [keyspace.name], { all: true });
     const most = groupDigits(OWNERS_COUNTED_MAX);

@@ -3,12 +3,12 @@
 import type { Command } from "commander";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { NodeHealth, NodeRecord, PartialAnswer, Problem } from "../../../common/wire/api.ts";
-import { nodeOfProblem } from "../../../directory/verdict/subjects.ts";
+import { isGeneral, nodeOfProblem } from "../../../directory/verdict/subjects.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type { CliContext, JsonValue } from "../../context.ts";
 import { addExamples } from "../../messages/help.ts";
-import { problemJson, problemLines } from "../../render/problems.ts";
+import { problemJson, problemLines, PROBLEMS_UNKNOWN } from "../../render/problems.ts";
 import { fieldLines, groupDigits, paragraphs, tableLines } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { askVerdict, listAllNodes, nodeNamed } from "../directory/nodes.ts";
@@ -40,6 +40,7 @@ export function registerShow(node: Command, context: CliContext, world: VerbWorl
           text: () => detailsText(details, context.options.color),
         });
         notePartial(context, details.partial);
+        if (details.problems === undefined) context.note(PROBLEMS_UNKNOWN);
       }),
     );
   addExamples(show, [
@@ -69,7 +70,7 @@ async function readDetails(
     partial,
     owned,
     health: verdict?.nodes.find((one) => one.nodeId === nodeId),
-    problems: verdict?.problems.filter((problem) => nodeOfProblem(problem) === nodeId),
+    problems: verdict?.problems.filter((one) => nodeOfProblem(one) === nodeId || isGeneral(one)),
   };
 }
 
@@ -89,6 +90,7 @@ function detailsText(details: NodeDetails, color: boolean): string {
   const { health, node, owned, partial, problems = [] } = details;
   const cells = nodeCells(node, health?.state, partial);
   const rate = health?.requestsPerSecond;
+  const noRate = health === undefined || health.state === "unknown" ? "unknown" : "not reported";
   const copies = partial.unavailableGroups ? 0 : (health?.copies ?? 0);
   const fields: (readonly [string, string])[] = [
     ["node", node.nodeId],
@@ -102,7 +104,7 @@ function detailsText(details: NodeDetails, color: boolean): string {
     ["serves keyspaces", cells.keyspaces],
     ["ranges owned", cells.ranges],
     ...(copies === 0 ? [] : [["copies of ranges", groupDigits(copies)] as const]),
-    ["requests a second", rate === undefined ? "not reported" : groupDigits(rate)],
+    ["requests a second", rate === undefined ? noRate : groupDigits(rate)],
   ];
   const rows = [...owned].map(([keyspace, count]) => [
     keyspace,

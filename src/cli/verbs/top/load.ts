@@ -5,6 +5,7 @@ import { GROWTH_VERSION, upgradeNeededText } from "../../../common/base/cluster-
 import { type Headroom, headroomOf } from "../../../common/base/headroom.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";
 import { hasTenants } from "../../../common/keys/composite/tenants.ts";
+import { unnamedKeyText } from "../../../common/keys/bound-text.ts";
 import { isHashed } from "../../../common/keys/position.ts";
 import type { GetLoadAnswer, KeyspaceRecord, GetLoadRequest } from "../../../common/wire/api.ts";
 import type { JsonValue } from "../../context.ts";
@@ -144,9 +145,8 @@ export const keysView: LoadView = (load, color) => {
   };
 };
 
-/** A name can consist of digits too, so a token that stands in for one says what it is. */
 function unnamedText(key: Bytes, { hashFunction, kind }: KeyspaceRecord): string {
-  return isHashed(hashFunction) ? `(token ${keyText(key, kind)})` : keyText(key, kind);
+  return isHashed(hashFunction) ? unnamedKeyText(key) : keyText(key, kind);
 }
 
 export const tenantsView: LoadView = (load, color) => ({

@@ -1,6 +1,7 @@
 // The load of a keyspace, joined from the answers of its shards, and its hot keys as
 // `cadastre top keys` prints them.
-import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { EMPTY_BYTES, hexToBytes } from "../../../common/base/bytes.ts";
+import { unnamedKeyText } from "../../../common/keys/bound-text.ts";
 import { keyToText } from "../../../common/keys/text.ts";
 import type { Answer, BusyKey, Keyspace, Load, Query } from "../records.tsx";
 import { boundText } from "./bounds.tsx";
@@ -60,11 +61,11 @@ export function hotKeys(
     .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond);
 }
 
-/** A name can consist of digits too, so a hash token that stands in for one says what it is. */
 function hotKeyText({ key, name }: BusyKey, { hashFunction, kind }: Keyspace): string {
   if (name !== undefined && name.hex !== "") return boundText(name, "", false);
-  const text = boundText(key, keyToText(EMPTY_BYTES), kind === "HASH");
-  return kind === "HASH" && hashFunction !== "GIVEN" ? `(token ${text})` : text;
+  const isHashed = kind === "HASH" && hashFunction !== "GIVEN";
+  if (isHashed) return unnamedKeyText(hexToBytes(key?.hex ?? "") ?? EMPTY_BYTES);
+  return boundText(key, keyToText(EMPTY_BYTES), kind === "HASH");
 }
 
 /** Says why the load cannot be read, or returns undefined if it can. */
