@@ -21,6 +21,8 @@ const env = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_EXTRA_CA|NODE_ENV)/.test(name)),
   ),
+  // The test runner clears this for speed, but npm may need it to trust its registry.
+  NODE_EXTRA_CA_CERTS: process.env["REGISTRY_CA_CERTS"],
   npm_config_prefer_offline: "true",
 };
 

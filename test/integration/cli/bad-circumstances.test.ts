@@ -76,7 +76,7 @@ async function cli(...args: string[]): Promise<string> {
 /** A server that has held a keyspace and stands still. */
 async function withData(): Promise<void> {
   const server = await running();
-  await cli("keyspace", "create", "kept", "--split-at", "m");
+  await cli("keyspace", "create", "kept", "--split-at", "m", "-o", "json");
   await stopped(server);
 }
 

@@ -69,7 +69,7 @@ test("the three commands that it ends with work as they stand", async () => {
   const running = startProgram("sh", ["-c", `exec ${node.trim()}`]);
   await running.says("serving    demo [4611686018427387904, +inf)");
   const shown = await cli("keyspace", "show", "demo", "--endpoints", server(1).grpc);
-  expect(shown.stdout).toMatch(/ 4, all owned\n[^]*^n1 +4$/m);
+  expect(shown.output).toMatch(/ 4, all owned\n[^]*^n1 +4$/m);
   expect((await running.stop("SIGINT")).code).toBe(0);
 });
 

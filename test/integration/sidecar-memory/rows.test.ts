@@ -29,7 +29,10 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
   "Keeps nothing between requests": { app: "nothing", restarts: "never" },
   "Keeps rooms or documents only in memory": { app: "rooms", restarts: "never" },
-  "Saves late, or takes long to start": { app: "saves-late", restarts: "never" },
+  "Keeps changes in memory and saves them later, or takes long to start": {
+    app: "saves-late",
+    restarts: "never",
+  },
 };
 
 interface Change {
