@@ -26,7 +26,9 @@ test.each([
   ["blank lines", "\ng\n \nü\n\n\n"],
   ["two byte order marks and Ctrl-Z", "\ufeffg\n\ufeffü\n\x1a"],
 ])("a file with %s gives the same keys", async (_, content) => {
-  expect(await create(content)).toMatchObject({ exit: 0, err: "", keys: ["67", "c3bc"] });
+  const { err } = await create("g\nü\n");
+  expect(err).not.toContain("warning");
+  expect(await create(content)).toMatchObject({ exit: 0, err, keys: ["67", "c3bc"] });
 });
 
 test("bytes that are not UTF-8 are refused by their line, and no keyspace is created", async () => {

@@ -8,7 +8,7 @@ import { Stage } from "./stage.ts";
 type Scene = (stage: Stage, text: string) => unknown;
 
 const HOUR_MS = 3_600_000;
-const NAMED_KEYSPACE = /(?:--keyspace|keyspace update|keyspace delete|range list) (\w+)/;
+const NAMED_KEYSPACE = /(?:--keyspace|keyspace (?:update|delete|show)|range list) (\w+)/;
 const NAMED_NODES = /\b(?:n|s|node-)\d\b|(?<=^node \S+ (?:a )?)[ab]\b/g;
 
 /** The first match gives the options of the keyspace. Default: ordered keys with local data. */
