@@ -73,6 +73,14 @@ describe("keyspace show", () => {
     });
   });
 
+  test("it suggests no grant that would take ranges from their owners", async () => {
+    const operator = await clusterOf("a");
+    await operator.must("keyspace create half --split-at m --data none");
+    await operator.must("grant --keyspace half --span ..m --to a");
+    const { stderr } = await operator.run("keyspace show half");
+    expect(suggested(stderr)).toEqual(["range list half --unowned"]);
+  });
+
   test("it has this keyspace's problems, and no other's", async () => {
     const operator = await clusterOf("a");
     await operator.must("keyspace create fast --placement auto --data none --require-label d=ssd");

@@ -181,7 +181,12 @@ function noteGaps(context: CliContext, { keyspace, partial, problems }: Keyspace
     const most = groupDigits(OWNERS_COUNTED_MAX);
     context.note(`Owners are counted for at most ${most} ranges. To list them: ${list}`);
   }
-  if (keyspace.placement !== "auto" && keyspace.unownedCount > 0 && keyspace.deleting !== true) {
+  if (keyspace.placement === "auto" || keyspace.deleting || keyspace.unownedCount === 0) return;
+  if (keyspace.unownedCount === keyspace.rangeCount) {
     for (const line of grantAdvice(keyspace.name)) context.note(line);
+    return;
   }
+  // That advice grants all ranges, so here it would take some from their owners.
+  const unowned = commandLine("range list", [keyspace.name], { unowned: true });
+  context.note(`Its placement is manual. To see the ranges that need a grant: ${unowned}`);
 }
