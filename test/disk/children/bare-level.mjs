@@ -5,8 +5,10 @@ import { writeSync } from "node:fs";
 import { Level } from "level";
 
 const [dir, plan] = process.argv.slice(2);
-const { writes, writeBufferSize, stalledTable } = JSON.parse(plan);
-const db = new Level(dir, { compression: false, writeBufferSize });
+// Level's binding reads an option that is present but undefined from uninitialized memory, so the
+// plan's other fields are passed only if it has them.
+const { writes, stalledTable, ...options } = JSON.parse(plan);
+const db = new Level(dir, { compression: false, ...options });
 await db.open();
 // Opening a pipe that nobody reads never returns: a flush that is slow, without a race.
 if (stalledTable !== undefined) execFileSync("mkfifo", [`${dir}/${stalledTable}`]);
