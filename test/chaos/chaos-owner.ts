@@ -5,6 +5,7 @@
 
 import type { Epoch } from "../../src/common/base/brands.ts";
 import type { ChannelFactory } from "../../src/library/client/channel.ts";
+import { processTimers } from "../../src/library/client/grpc/process-time.ts";
 import type { EpochMap } from "../../src/library/fence/epochs/epoch-map.ts";
 import type { ProcessStart } from "../../src/library/fence/process/process-start.ts";
 import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
@@ -59,7 +60,8 @@ export class ChaosOwner implements Guarding {
   /** Throws a CoordinationError when it could not be registered. */
   static async start(options: ChaosOwnerOptions): Promise<ChaosOwner> {
     const { channels, endpoints, history, memory, name, nodeId, signal, start } = options;
-    const client = realClient(endpoints, name, channels);
+    // A round may replace every server, so the node must follow the members as a user's does.
+    const client = realClient(endpoints, name, channels, processTimers);
     history.operations.listenTo(client, name);
     tapWatches(client, (scope) => {
       const frames: WatchFrame[] = [];

@@ -7,6 +7,7 @@ import type { Bytes } from "../../src/common/base/bytes.ts";
 import type { Prng } from "../../src/common/base/prng.ts";
 import type { ChannelFactory, ServerChannel } from "../../src/library/client/channel.ts";
 import type { Client } from "../../src/library/client/client.ts";
+import { processTimers } from "../../src/library/client/grpc/process-time.ts";
 import type { Result } from "../../src/common/base/result.ts";
 import type {
   Descriptor,
@@ -61,7 +62,7 @@ export class LoadClient {
   constructor(options: LoadClientOptions) {
     this.#options = options;
     const { channels, name, presentEndpoints } = options;
-    this.#client = realClient(presentEndpoints(), name, channels);
+    this.#client = realClient(presentEndpoints(), name, channels, processTimers);
   }
 
   /** Until the signal, and then to the end of what is under way. */
