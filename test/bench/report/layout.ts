@@ -49,6 +49,11 @@ export const README_ROWS: readonly ReadmeRow[] = [
   ["idle-server", "CPU of an idle server", "etcd"],
   ["failover-paused", "Outage if the Raft leader freezes", "etcd"],
   ["replicated-writes-raw", "Writes to three replicas of your data", "etcd's writes"],
+  [
+    "fleet-limited-500-recovery",
+    "Recovery of 500 stalled nodes, on throttled servers",
+    "etcd's leases",
+  ],
 ];
 
 export const README_ROW_COUNT = 8;

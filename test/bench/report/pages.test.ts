@@ -68,6 +68,17 @@ test.each([
   expect(section.match(/^\|/gm)).toHaveLength(2 + README_ROW_COUNT);
 });
 
+test("the README's worst row names its subject, whichever row it is", () => {
+  const lines = comparisonsOf(runWith()).map(({ row }) => {
+    const section = figuresOf(runWith({ [row.name]: null }));
+    return section.match(/Worst:\*\* (.*?) \|/)?.[1];
+  });
+  expect(lines.filter((line) => line === undefined || /^the same/i.test(line))).toEqual([]);
+  expect(lines).toContain(
+    "150 nodes on limited servers: messages of the nodes in the busiest 10 s",
+  );
+});
+
 test.each([
   [3, 1],
   [2, 2],

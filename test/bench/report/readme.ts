@@ -14,6 +14,8 @@ import { README_ROW_COUNT, README_ROWS } from "./layout.ts";
 import type { JsonRow } from "./results.ts";
 import { table } from "./tables.ts";
 
+const THE_SAME = /^the same/;
+
 const isWin = ({ lead }: Comparison): boolean => lead > 1;
 
 export function readmeFigures(rows: readonly JsonRow[]): string[] {
@@ -29,12 +31,19 @@ export function readmeFigures(rows: readonly JsonRow[]): string[] {
   const losses = others.filter((one) => !isWin(one)).slice(0, room - wins.length);
   const shown = all.filter((one) => wins.includes(one) || losses.includes(one));
   const lines = shown.map(({ row }) => cellsOf(row, ""));
-  if (worst !== undefined) lines.push(cellsOf(worst, "**Worst:** "));
+  if (worst !== undefined) lines.push(cellsOf(withSubject(worst, rows), "**Worst:** "));
   return [
     ...table(["", "Cadastre", "Comparison"], lines),
     "",
     `The full benchmark has ${all.length} such comparisons, and Cadastre wins ${winCount}.`,
   ];
+}
+
+/** On the page, "the same" refers to the row above. The README shows a row without that one. */
+function withSubject(row: JsonRow, rows: readonly JsonRow[]): JsonRow {
+  const above = rows.slice(0, rows.indexOf(row)).findLast(({ what }) => !THE_SAME.test(what));
+  const [subject = ""] = above?.what.split(": ") ?? [];
+  return { ...row, what: row.what.replace(THE_SAME, () => subject) };
 }
 
 function cellsOf(row: JsonRow, mark: string): string[] {

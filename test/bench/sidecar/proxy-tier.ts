@@ -37,7 +37,11 @@ export const proxyTier: Scenario = {
   name: "proxy-tier",
   rows: [
     { ...CPU_ROW, name: "proxy-tier", what: "CPU time of HAProxy for a small GET to a sidecar" },
-    { ...CPU_ROW, name: "proxy-tier-nginx", what: "the same of nginx and its lookup together" },
+    {
+      ...CPU_ROW,
+      name: "proxy-tier-nginx",
+      what: "CPU time of nginx and its lookup for a small GET to a sidecar",
+    },
     {
       name: "proxy-tier-forwarded",
       what: "requests that a sidecar still forwards, behind the worse of the two",
