@@ -1,6 +1,6 @@
 # The image of one Cadastre server, which also holds the command line client.
 # Built from the top of the repository: docker build -f deploy/Dockerfile -t cadastre .
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -10,7 +10,7 @@ COPY src src
 COPY .ci .ci
 RUN node .ci/bootstrap.mjs build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
-FROM node:24-slim
+FROM node:26-slim
 ENV NODE_ENV=production
 WORKDIR /app
 COPY --from=build /app/package.json ./

@@ -11,7 +11,7 @@ import { isMainThread } from "node:worker_threads";
 
 // Node runs the hooks below in a thread of their own, from this same file.
 if (isMainThread) {
-  // Node 26 warns at the first call, and names a successor that Node 20 lacks. Tests that expect
+  // Node 26 warns at the first call, and names a successor whose hooks cannot wait. Tests that expect
   // no output would fail on that warning.
   const emitWarning = Reflect.get(process, "emitWarning");
   process.emitWarning = () => {};

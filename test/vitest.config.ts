@@ -3,7 +3,6 @@
 // one at a time those that keep the processors busy.
 import { defineConfig } from "vitest/config";
 import { ENGINE_FLAGS } from "./engine.ts";
-import { SHORT_LIVED_ENV } from "./kit/processes/short-lived.ts";
 import { LongestFirst, readTimes, reportFileTimes } from "./tiers/file-times.ts";
 import { kindOf, ROOT, testFiles, tiersOf } from "./tiers/tiers.ts";
 
@@ -15,7 +14,7 @@ const hasSamples = (process.env["CADASTRE_SAMPLE_MAPS"] ?? "") !== "";
 /** It only ends a test that hangs, so it is far more than a test takes on a busy machine. */
 const TIMEOUTS = { testTimeout: 120_000, hookTimeout: 120_000 };
 
-/** Node 20 reads extra certificates at every start, and only package managers need them. */
+/** Node reads extra certificates at every start, and only package managers need them. */
 const env = {
   NODE_EXTRA_CA_CERTS: "",
   REGISTRY_CA_CERTS: process.env["NODE_EXTRA_CA_CERTS"] ?? "",
@@ -31,14 +30,13 @@ const UNIT = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
 };
 const WAITING = {
-  env: { ...env, ...SHORT_LIVED_ENV },
+  env,
   setupFiles: ["test/kit/processes/setup.ts"],
   ...TIMEOUTS,
   sequence: { groupOrder: 1 },
 };
 const ALONE = {
   ...WAITING,
-  env,
   fileParallelism: false,
   maxWorkers: 1,
   sequence: { groupOrder: 2 },

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { explain } from "../../src/directory/balancer/explain/range.ts";
 import { Observations } from "../../src/directory/balancer/observe/observations.ts";
@@ -26,9 +26,9 @@ function settled(nodeCount: number, rangeCount: number): Model {
   return model;
 }
 
-test("counts differ by at most one, and a joining node causes no more moves than its share", () => {
+test("counts differ by at most one, and a joining node causes no more moves than its share", async () => {
   const sizes = [fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max: 300 })] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...sizes, (nodeCount, rangeCount) => {
       const model = new Model(...named(nodeCount));
       model.keyspace("k", rangeCount);
@@ -44,9 +44,9 @@ test("counts differ by at most one, and a joining node causes no more moves than
   );
 });
 
-test("from any start, each keyspace ends even and the planner then makes no move", () => {
+test("from any start, each keyspace ends even and the planner then makes no move", async () => {
   const owners = fc.array(fc.array(fc.nat(4), { minLength: 1, maxLength: 40 }), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(owners, (byKeyspace) => {
       const model = new Model(...named(5));
       for (const [at, ownerIds] of byKeyspace.entries()) {

@@ -8,9 +8,9 @@ import { Model } from "./model.ts";
 const cost = fc.option(fc.tuple(fc.nat(2), fc.nat(2)), { nil: undefined });
 const nodeIds = (length: number) => Array.from({ length }, (_, at) => String(at));
 
-test("after any changes, the best node is the first of the cheapest", () => {
+test("after any changes, the best node is the first of the cheapest", async () => {
   const changes = fc.array(fc.tuple(fc.nat(25), cost));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(cost, { maxLength: 20 }), changes, (first, later) => {
       const costs: (Cost | undefined)[] = [...first];
       const nodes = [...new Model(...nodeIds(first.length)).nodes.values()];

@@ -1,6 +1,6 @@
 /** The planner of shard placement, run until it rests. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { planShardMove } from "../../src/directory/server/features/shards/shard-servers.ts";
 import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
@@ -30,8 +30,8 @@ function rest(
   throw new Error("the planner does not rest");
 }
 
-test("replica counts end within one of each other", () => {
-  fc.assert(
+test("replica counts end within one of each other", async () => {
+  await fc.assert(
     fc.property(starts, (start) => {
       const held = rest(start, {}).flat();
       const counts = ALL.map((id) => held.filter((one) => one === id).length);
@@ -40,9 +40,9 @@ test("replica counts end within one of each other", () => {
   );
 });
 
-test("a server that is down neither gets nor loses a shard", () => {
+test("a server that is down neither gets nor loses a shard", async () => {
   const onFirst = (servers: readonly number[]): boolean => servers.includes(1);
-  fc.assert(
+  await fc.assert(
     fc.property(starts, (start) => {
       expect(rest(start, { reachable: ALL.slice(1) }).map(onFirst)).toEqual(start.map(onFirst));
     }),

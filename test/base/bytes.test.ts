@@ -1,6 +1,6 @@
 /** Byte strings, their text forms, and base64 tokens. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { base64ToBytes, bytesToBase64 } from "../../src/common/base/base64.ts";
 import {
@@ -17,8 +17,8 @@ import {
 
 const anyBytes = fc.uint8Array({ maxLength: 20 });
 
-test("hex is read back as it was written, in either case; anything else is no hex", () => {
-  fc.assert(
+test("hex is read back as it was written, in either case; anything else is no hex", async () => {
+  await fc.assert(
     fc.property(anyBytes, (bytes) => {
       expect(hexToBytes(bytesToHex(bytes))).toEqual(bytes);
       expect(hexToBytes(bytesToHex(bytes).toUpperCase())).toEqual(bytes);
@@ -37,10 +37,10 @@ test("texts are UTF-8 and nothing else", () => {
   expect(bytesToUtf8(new Uint8Array([0xed, 0xa0, 0x80]))).toBeUndefined();
 });
 
-test("the floor of a key among sorted ones is what comparing them one by one finds", () => {
+test("the floor of a key among sorted ones is what comparing them one by one finds", async () => {
   // Few letters, so that keys share beginnings and are each other's.
   const key = fc.uint8Array({ maxLength: 6, max: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { maxLength: 40 }), key, (unsorted, sought) => {
       const keys = unsorted.toSorted(compareBytes);
       const expected = keys.findLastIndex((one) => compareBytes(one, sought) <= 0);
@@ -50,8 +50,8 @@ test("the floor of a key among sorted ones is what comparing them one by one fin
   );
 });
 
-test("equality is that of the order, and joining keeps every part", () => {
-  fc.assert(
+test("equality is that of the order, and joining keeps every part", async () => {
+  await fc.assert(
     fc.property(anyBytes, anyBytes, anyBytes, (a, b, c) => {
       expect(bytesEqual(a, b)).toBe(compareBytes(a, b) === 0);
       expect(concatBytes(a, b, c)).toEqual(new Uint8Array([...a, ...b, ...c]));
@@ -60,14 +60,14 @@ test("equality is that of the order, and joining keeps every part", () => {
   );
 });
 
-test("the end of a prefix is the first key after all that have it", () => {
+test("the end of a prefix is the first key after all that have it", async () => {
   const endOf = (hex: string): string | undefined => {
     const end = prefixEnd(hexToBytes(hex) ?? new Uint8Array(0));
     return end && bytesToHex(end);
   };
   expect([endOf(""), endOf("ff"), endOf("ffff")]).toEqual([undefined, undefined, undefined]);
   expect([endOf("61"), endOf("61ff"), endOf("00")]).toEqual(["62", "62", "01"]);
-  fc.assert(
+  await fc.assert(
     fc.property(anyBytes, anyBytes, (prefix, rest) => {
       const end = prefixEnd(prefix);
       const key = concatBytes(prefix, rest);
@@ -79,8 +79,8 @@ test("the end of a prefix is the first key after all that have it", () => {
   );
 });
 
-test("base64 is that of Node, URL-safe and without padding", () => {
-  fc.assert(
+test("base64 is that of Node, URL-safe and without padding", async () => {
+  await fc.assert(
     fc.property(anyBytes, (bytes) => {
       const text = bytesToBase64(bytes);
       expect(text).toBe(Buffer.from(bytes).toString("base64url"));
@@ -90,7 +90,7 @@ test("base64 is that of Node, URL-safe and without padding", () => {
   );
 });
 
-test("a text is base64 of one byte string only, or of none", () => {
+test("a text is base64 of one byte string only, or of none", async () => {
   for (const text of [
     "A",
     "AAAAA",
@@ -107,7 +107,7 @@ test("a text is base64 of one byte string only, or of none", () => {
   ]) {
     expect(base64ToBytes(text), text).toBeUndefined();
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ maxLength: 9 }), (text) => {
       const bytes = base64ToBytes(text);
       if (bytes !== undefined) expect(bytesToBase64(bytes)).toBe(text);

@@ -1,6 +1,6 @@
 /** The codec's building blocks: bounds, one form per value, and errors instead of exceptions. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToHex, concatBytes, hexToBytes } from "../../src/common/base/bytes.ts";
 import {
@@ -100,9 +100,9 @@ test("a tag with two meanings is a bug", () => {
   );
 });
 
-test("any bytes decode to an error or to the one value that encodes to them", () => {
+test("any bytes decode to an error or to the one value that encodes to them", async () => {
   const nested = list(shape);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 24 }), (bytes) => {
       const decoded = decode(nested, bytes);
       if (decoded.ok) expect(encode(nested, decoded.value)).toEqual(bytes);
@@ -117,13 +117,13 @@ test("values longer than the writer's first buffer are written whole", () => {
   expect(decoded).toEqual({ ok: true, value: [long, long] });
 });
 
-test("a text has the bytes of its UTF-8, short or long, ASCII or not", () => {
+test("a text has the bytes of its UTF-8, short or long, ASCII or not", async () => {
   const fixed = ["", "a".repeat(127), "a".repeat(128), `${"a".repeat(126)}é`, "é".repeat(64)];
   const anyText = fc.oneof(
     fc.constantFrom(...fixed, "\u0000\u007f\u0080", "\ud800"),
     fc.string({ unit: "binary", maxLength: 140 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyText, (value) => {
       const utf8 = new TextEncoder().encode(value);
       expect(encode(text, value)).toEqual(encode(byteString, utf8));
@@ -134,8 +134,8 @@ test("a text has the bytes of its UTF-8, short or long, ASCII or not", () => {
   );
 });
 
-test("what is taken from the front of a writer comes once, in order, whatever is written then", () => {
-  fc.assert(
+test("what is taken from the front of a writer comes once, in order, whatever is written then", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 400 })), fc.nat(500), (values, count) => {
       const writer = new ByteWriter();
       const taken: Uint8Array[] = [];

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Link, LinkedList } from "../../src/common/base/collections/linked-list.ts";
 
-test("a list holds what a Set would, even if a link is removed twice or after a shift", () => {
+test("a list holds what a Set would, even if a link is removed twice or after a shift", async () => {
   const step = fc.oneof(fc.constantFrom("push" as const, "push", "shift"), fc.nat(8));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 30 }), (steps) => {
       const [list, model, links] = [new LinkedList<number>(), new Set<unknown>(), [] as Link[]];
       for (const one of steps) {

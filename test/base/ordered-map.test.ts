@@ -1,6 +1,6 @@
 /** The ordered map against a plain sorted list, in sizes that span several chunks. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToHex, compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import {
@@ -61,9 +61,9 @@ test("a value is replaced only where it is expected, and not in an open view", (
   expect([...view.entries()][300]).toEqual([300, "old 300"]);
 });
 
-test("any series of insertions and removals agrees with a sorted list", () => {
+test("any series of insertions and removals agrees with a sorted list", async () => {
   const step = fc.record({ key: fc.integer({ min: -50, max: 50 }), isSet: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const map = numberMap<number, number>();
       const model = new Model();
@@ -145,9 +145,9 @@ test("keys of bytes are in unsigned order with prefixes first, strings in that o
   expect([...words.keys()]).toEqual(["B", "a", "aa", "é", "\u{1F600}", "\uFFFF"]);
 });
 
-test("the comparisons are total orders", () => {
+test("the comparisons are total orders", async () => {
   const bytes = fc.uint8Array({ maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, bytes, bytes, (a, b, c) => {
       expect(Math.sign(compareBytes(a, b))).toBe(0 - Math.sign(compareBytes(b, a)));
       if (compareBytes(a, b) <= 0 && compareBytes(b, c) <= 0) {

@@ -19,9 +19,9 @@ test("text that is laid out keeps its line feeds and tabs only", () => {
   expect(printableLines("a\tb\r\nc")).toBe("a\tb\\r\nc");
 });
 
-test("an escaped JSON document holds the same values", () => {
+test("an escaped JSON document holds the same values", async () => {
   const unit = fc.constantFrom("\\", '"', "\n", "\u007f", "\u0085", "\u202e", "\u2028", "a", "😀");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), (text) => {
       expect(JSON.parse(printableLines(JSON.stringify({ text }, undefined, 2)))).toEqual({ text });
     }),

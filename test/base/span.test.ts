@@ -1,6 +1,6 @@
 /** Key spans against the set of keys that they hold. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareBytes } from "../../src/common/base/bytes.ts";
 import {
@@ -32,8 +32,8 @@ function members(span: Span): Uint8Array[] {
   return KEYS.filter((key) => spanContains(span, key));
 }
 
-test("overlap, cover and equality are those of the keys", () => {
-  fc.assert(
+test("overlap, cover and equality are those of the keys", async () => {
+  await fc.assert(
     fc.property(anySpan, anySpan, (a, b) => {
       const ofA = members(a);
       const ofB = members(b);
@@ -48,8 +48,8 @@ test("overlap, cover and equality are those of the keys", () => {
   );
 });
 
-test("joined spans hold the same keys, ascend, and leave a gap between each other", () => {
-  fc.assert(
+test("joined spans hold the same keys, ascend, and leave a gap between each other", async () => {
+  await fc.assert(
     fc.property(fc.array(anySpan, { maxLength: 6 }), (spans) => {
       const joined = joinSpans(spans);
       const isIn = (some: readonly Span[]) => (key: Uint8Array) =>
@@ -67,8 +67,8 @@ test("joined spans hold the same keys, ascend, and leave a gap between each othe
   );
 });
 
-test("a span holds its start and not its end; neighbours do not overlap", () => {
-  fc.assert(
+test("a span holds its start and not its end; neighbours do not overlap", async () => {
+  await fc.assert(
     fc.property(anyKey, anyKey, anyKey, (a, b, c) => {
       const [low, middle, high] = [a, b, c].toSorted(compareBytes);
       if (low === undefined || middle === undefined) return;

@@ -80,7 +80,7 @@ test.each([
   [["probe", "--limt", "1"], "cadastre: unknown option '--limt'. Did you mean --limit?\n"],
   [
     ["probe", "a", "b"],
-    "cadastre: too many arguments for 'probe'. Expected 1 argument but got 2." +
+    "cadastre: too many arguments for 'probe'. Expected 1 argument but got 2: a, b." +
       " See `cadastre probe --help`.\n",
   ],
   [

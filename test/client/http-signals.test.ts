@@ -23,8 +23,8 @@ const refusals: fc.Arbitrary<Refusal> = fc.record({
   descriptors: fc.array(descriptor, { maxLength: 3 }),
 });
 
-test("a refusal passes through HTTP unchanged, under the status of the one table", () => {
-  fc.assert(
+test("a refusal passes through HTTP unchanged, under the status of the one table", async () => {
+  await fc.assert(
     fc.property(refusals, (sent) => {
       const { status, body } = refusalToHttp(sent);
       expect(status).toBe(reasonRow(sent.reason).http);
@@ -85,9 +85,9 @@ test("a descriptor with an epoch of 2^53 or a broken part is left out, the rest 
   }
 });
 
-test("of anything else nothing is believed: a change may have been made, a read was not", () => {
+test("of anything else nothing is believed: a change may have been made, a read was not", async () => {
   const foreign = fc.oneof(fc.string(), fc.json(), fc.constant('{"error":{"reason":"toString"}}'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.option(foreign, { nil: undefined }), (body) => {
       const change = read(body, true);
       expect([change.refusal.reason, change.isAnswered]).toEqual(["UNCERTAIN", false]);

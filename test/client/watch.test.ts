@@ -1,5 +1,5 @@
 // A watch over many streams: no gap, no repeat, nothing half, and a dead stream is noticed.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToUtf8 } from "../../src/common/base/bytes.ts";
 import { failed, ok, type Result } from "../../src/common/base/result.ts";
@@ -336,7 +336,7 @@ function messagesAfter(position: number | undefined, script: Script): WatchFrame
 
 test("however streams are cut and broken, each revision arrives once, whole and in order", async () => {
   await fc.assert(
-    fc.asyncProperty(scripts, async (script) => {
+    fc.property(scripts, async (script) => {
       const network = new FakeNetwork();
       const breaks = [...script.breaks];
       for (const address of ADDRESSES) {

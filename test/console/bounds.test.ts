@@ -1,5 +1,5 @@
 // The console prints the bounds that the JSON API sends exactly as the CLI prints them.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as cli from "../../src/cli/render/keys.ts";
 import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
@@ -11,9 +11,9 @@ const keys = fc.oneof(
   fc.constantFrom("a, b", "-inf", "0x10", " a  b ", "<b>", "\u202e", "é\\").map(utf8ToBytes),
 );
 
-test("every span and bound reads as in the CLI, in both kinds of keyspace", () => {
+test("every span and bound reads as in the CLI, in both kinds of keyspace", async () => {
   const bounds = fc.option(keys, { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(bounds, bounds, fc.boolean(), (start, endKey, isHashed) => {
       const kind = isHashed ? "hash" : "range";
       const startKey = start ?? new Uint8Array(0);

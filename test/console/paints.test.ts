@@ -1,5 +1,5 @@
 // Nodes keep their colours, and a few nodes never share one.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   COLOURS,
@@ -32,8 +32,8 @@ test.each(["n1 n2 n3", "node-0 node-1 node-2 node-3", "h1 h2", "a b c", "db-8 db
   },
 );
 
-test("seven pods get seven plain colours, however many dead ones are listed", () => {
-  fc.assert(
+test("seven pods get seven plain colours, however many dead ones are listed", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(podNames, { minLength: 7, maxLength: 40 }), (ids) => {
       const running = ids.slice(0, 7);
       const paints = withPaints(NONE, [...listed(ids.slice(7), false), ...listed(running)]);
@@ -42,8 +42,8 @@ test("seven pods get seven plain colours, however many dead ones are listed", ()
   );
 });
 
-test("a rolling update changes no pod's colour and repeats none, with a reload at each step", () => {
-  fc.assert(
+test("a rolling update changes no pod's colour and repeats none, with a reload at each step", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(podNames, { minLength: 20, maxLength: 30 }), (ids) => {
       let before = NONE;
       for (let at = 0; at + 4 <= ids.length; at++) {

@@ -1,7 +1,7 @@
 // Damaged bytes of every message between servers. A decoder rejects them by name, or gives a value
 // that can be sent again as it is. Only the protobuf library may throw, which gRPC turns into a
 // status.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { GroupId, LogIndex, Revision, ServerId, Term } from "../../src/common/base/brands.ts";
 import type { Result } from "../../src/common/base/result.ts";

@@ -1,5 +1,5 @@
 // Damaged maps: every importer is total, and what it lets through tiles the key space (law 24).
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesEqual, bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { isValidSpan } from "../../src/common/base/span.ts";
@@ -75,8 +75,8 @@ function expectSound(map: ImportedMap): void {
   }
 }
 
-test("a damaged map never throws, says something, and is importable only if it tiles", () => {
-  fc.assert(
+test("a damaged map never throws, says something, and is importable only if it tiles", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(...TEXTS),
       damages,
@@ -91,8 +91,8 @@ test("a damaged map never throws, says something, and is importable only if it t
   );
 });
 
-test("any text at all gives a map", () => {
-  fc.assert(
+test("any text at all gives a map", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), fc.constantFrom(...MAP_FORMATS), (text, format) => {
       expectSound(importMap(format, text));
     }),
@@ -117,8 +117,8 @@ test("a ring, a table or a list that was cut is never importable, wherever the c
   }
 });
 
-test("chunks of a text give the same map as the text", () => {
-  fc.assert(
+test("chunks of a text give the same map as the text", async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...TEXTS), fc.nat({ max: 90 }), (text, size) => {
       const chunks: string[] = [];
       for (let at = 0; at < text.length; at += size + 1) chunks.push(text.slice(at, at + size + 1));

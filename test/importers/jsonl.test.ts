@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { importMap } from "../../src/cli/importers/import-map.ts";
@@ -187,8 +187,8 @@ const owners = fc.array(fc.constantFrom("node-1", "10.0.0.1:7000", "é", undefin
   maxLength: 13,
 });
 
-test("reading a written map gives the map back", () => {
-  fc.assert(
+test("reading a written map gives the map back", async () => {
+  await fc.assert(
     fc.property(distinctKeys, owners, (keys, names) => {
       const sorted = keys.map((key) => Uint8Array.from(key)).toSorted(compareBytes);
       const starts = [EMPTY_BYTES, ...sorted];
@@ -204,14 +204,14 @@ test("reading a written map gives the map back", () => {
   );
 });
 
-test("any lines give a map, and one that is importable tiles the key space", () => {
+test("any lines give a map, and one that is importable tiles the key space", async () => {
   const key = fc.constantFrom("null", '""', '"a"', '"b"', '{"hex":"62"}', '"c"');
   const line = fc.oneof(
     fc.tuple(key, key).map(([start, end]) => `{"start":${start},"end":${end}}`),
     fc.string(),
     fc.json(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { maxLength: 6 }), fc.boolean(), (lines, extendOuterBounds) => {
       const map = importMap("jsonl", lines.join("\n"), { extendOuterBounds });
       expect(map.findings.length).toBeGreaterThan(0);

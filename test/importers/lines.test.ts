@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LINE_CHARS_MAX } from "../../src/cli/importers/limits.ts";
 import { linesOf } from "../../src/cli/importers/lines.ts";
@@ -26,9 +26,9 @@ test("only a line above the limit comes in fragments", () => {
   ]);
 });
 
-test("chunks may be cut anywhere", () => {
+test("chunks may be cut anywhere", async () => {
   const piece = fc.string({ unit: fc.constantFrom("a", "\r", "\n", "é", "\ufeff"), maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece), (chunks) => {
       const text = chunks.join("");
       expect([...linesOf(chunks)]).toEqual([...linesOf(text)]);

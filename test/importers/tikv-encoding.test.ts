@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Bytes, compareBytes } from "../../src/common/base/bytes.ts";
 import { areEncoded, decodeBoundary } from "../../src/cli/importers/tikv/tikv-encoding.ts";
@@ -17,8 +17,8 @@ const keys = fc
   .array(fc.constantFrom(0, 0, 1, 0xf7, 0xfa, 0xfe, 0xff), { maxLength: 20, size: "max" })
   .map((bytes) => Uint8Array.from(bytes));
 
-test("an encoded key is recognised and decoded", () => {
-  fc.assert(
+test("an encoded key is recognised and decoded", async () => {
+  await fc.assert(
     fc.property(keys, (key) => {
       expect(areEncoded([encode(key)])).toBe(true);
       expect(decodeBoundary(encode(key))).toEqual(key);
@@ -26,8 +26,8 @@ test("an encoded key is recognised and decoded", () => {
   );
 });
 
-test("a boundary that is not well-formed still divides the raw keys as it does in TiKV", () => {
-  fc.assert(
+test("a boundary that is not well-formed still divides the raw keys as it does in TiKV", async () => {
+  await fc.assert(
     fc.property(keys, fc.nat({ max: 30 }), keys, (key, length, suffix) => {
       const boundary = Uint8Array.from([...encode(key).subarray(0, length), ...suffix]);
       const decoded = decodeBoundary(boundary);

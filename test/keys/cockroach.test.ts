@@ -1,5 +1,5 @@
 // CockroachDB's printed keys keep their order as bytes, and can be printed again.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Bytes, bytesToHex, compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { cockroachKey, cockroachKeyToText } from "../../src/common/keys/cockroach.ts";
@@ -24,12 +24,12 @@ test.each([
   expect(texts.toReversed().toSorted(order)).toEqual(texts);
 });
 
-test("numbers sort by value, and strings by their bytes", () => {
+test("numbers sort by value, and strings by their bytes", async () => {
   const number = fc.oneof(fc.integer(), fc.double({ noNaN: true, noDefaultInfinity: true }));
   const bytes = fc
     .array(fc.constantFrom(0, 34, 47, 92, 126, 255))
     .map((all) => Uint8Array.from(all));
-  fc.assert(
+  await fc.assert(
     fc.property(number, number, bytes, bytes, (a, b, x, y) => {
       expect(order(`/${a}/1`, `/${b}/1`)).toBe(Number(a > b) - Number(a < b));
       expect(order(`${quoted(x)}/1`, `${quoted(y)}/1`)).toBe(Math.sign(compareBytes(x, y)));

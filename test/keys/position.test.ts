@@ -1,18 +1,18 @@
 // Every hash function against vectors that others have published.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { Word } from "../../src/common/keys/hash/word.ts";
 import { positionOf } from "../../src/common/keys/position.ts";
 import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../src/common/keys/token.ts";
 
-test("words add and multiply as whole numbers do, modulo 2^64", () => {
+test("words add and multiply as whole numbers do, modulo 2^64", async () => {
   const any = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
   const agree = fc.property(any, any, (a, b) => {
     expect(Word.of(a).add(Word.of(b))).toEqual(Word.of(a + b));
     expect(Word.of(a).multiply(Word.of(b))).toEqual(Word.of(a * b));
   });
-  fc.assert(agree, { numRuns: 1_000 });
+  await fc.assert(agree, { numRuns: 1_000 });
 });
 
 // The sanity check of xxHash, seed 0; lengths 31 to 33 from tests of its ports, on the same bytes.

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { isValidSpan, type Span, WHOLE_SPAN } from "../../src/common/base/span.ts";
@@ -30,8 +30,8 @@ test.each([
   expect(spanToArgument(value)).toBe(argument);
 });
 
-test("reading a span's argument gives the span back", () => {
-  fc.assert(
+test("reading a span's argument gives the span back", async () => {
+  await fc.assert(
     fc.property(anySpan, (value) => {
       expect(textToSpan(spanToArgument(value))).toEqual({
         ok: true,
@@ -45,8 +45,8 @@ test("reading a span's argument gives the span back", () => {
   );
 });
 
-test("different spans have different texts", () => {
-  fc.assert(
+test("different spans have different texts", async () => {
+  await fc.assert(
     fc.property(anySpan, anySpan, (a, b) => {
       expect(spanToText(a) === spanToText(b)).toBe(spanToArgument(a) === spanToArgument(b));
     }),

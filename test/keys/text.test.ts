@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Bytes, bytesToHex, hexToBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { jsonToKey, keyToJson, keyToText, textToKey } from "../../src/common/keys/text.ts";
@@ -19,8 +19,8 @@ function keyOf(text: string): string {
   return key.ok ? bytesToHex(key.value) : key.error;
 }
 
-test("reading a key's text gives its bytes back", () => {
-  fc.assert(
+test("reading a key's text gives its bytes back", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => {
       expect(textToKey(keyToText(key))).toEqual({ ok: true, value: Uint8Array.from(key) });
     }),
@@ -28,16 +28,16 @@ test("reading a key's text gives its bytes back", () => {
   );
 });
 
-test("different keys have different texts", () => {
-  fc.assert(
+test("different keys have different texts", async () => {
+  await fc.assert(
     fc.property(anyKey, anyKey, (a, b) => {
       expect(keyToText(a) === keyToText(b)).toBe(bytesToHex(a) === bytesToHex(b));
     }),
   );
 });
 
-test("a key's text is one line of visible characters, without spaces at its ends", () => {
-  fc.assert(
+test("a key's text is one line of visible characters, without spaces at its ends", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => {
       const text = keyToText(key);
       expect(text).toMatch(/^[^\p{C}\p{Zl}\p{Zp}]*$/u);
@@ -119,8 +119,8 @@ test("JSON holds a key's hex, and its text when it is UTF-8", () => {
   expect(keyToJson(new Uint8Array(0))).toEqual({ utf8: "", hex: "" });
 });
 
-test("reading a key's JSON gives its bytes back", () => {
-  fc.assert(
+test("reading a key's JSON gives its bytes back", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => {
       const json: unknown = JSON.parse(JSON.stringify(keyToJson(key)));
       expect(jsonToKey(json)).toEqual({ ok: true, value: Uint8Array.from(key) });

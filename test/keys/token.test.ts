@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToHex, compareBytes } from "../../src/common/base/bytes.ts";
 import {
@@ -20,8 +20,8 @@ test("a token is 8 bytes, big endian, with the sign bit flipped", () => {
   expect(hex(TOKEN_MAX)).toBe("ffffffffffffffff");
 });
 
-test("the byte order of token keys is the numeric order of tokens", () => {
-  fc.assert(
+test("the byte order of token keys is the numeric order of tokens", async () => {
+  await fc.assert(
     fc.property(tokens, tokens, (a, b) => {
       const order = compareBytes(tokenToKey(a), tokenToKey(b));
       expect(Math.sign(order)).toBe(a < b ? -1 : a > b ? 1 : 0);
@@ -29,8 +29,8 @@ test("the byte order of token keys is the numeric order of tokens", () => {
   );
 });
 
-test("text, token and key are converted without loss", () => {
-  fc.assert(
+test("text, token and key are converted without loss", async () => {
+  await fc.assert(
     fc.property(tokens, (token) => {
       expect(textToToken(token.toString())).toEqual({ ok: true, value: token });
       expect(keyToToken(tokenToKey(token))).toEqual({ ok: true, value: token });

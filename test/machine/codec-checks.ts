@@ -1,6 +1,6 @@
 /** What every stored form must keep to: its golden bytes, and total decoding of any others. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { bytesToHex, hexToBytes } from "../../src/common/base/bytes.ts";
 import { type Codec, decode, encode } from "../../src/common/base/codec.ts";
@@ -57,8 +57,12 @@ function expectOneForm<T>(codec: Codec<T>, bytes: Uint8Array): void {
   if (decoded.ok) expect(bytesToHex(encode(codec, decoded.value))).toBe(bytesToHex(bytes));
 }
 
-export function expectRoundTrip<T>(codec: Codec<T>, values: fc.Arbitrary<T>, runs = 300): void {
-  fc.assert(
+export async function expectRoundTrip<T>(
+  codec: Codec<T>,
+  values: fc.Arbitrary<T>,
+  runs = 300,
+): Promise<void> {
+  await fc.assert(
     fc.property(values, (value) => {
       expect(decode(codec, encode(codec, value))).toEqual({ ok: true, value });
     }),

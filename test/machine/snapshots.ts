@@ -1,6 +1,6 @@
 /** Snapshots of any machine in one go, and what every restore must keep to. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { type Bytes, bytesToHex, concatBytes, hexToBytes } from "../../src/common/base/bytes.ts";
 import { encode } from "../../src/common/base/codec.ts";
@@ -81,7 +81,7 @@ export interface Subject<M extends Restorable> {
 const END_BYTES = 1 + 1 + 1 + 1 + 16;
 
 /** Cut, altered and invented bytes are refused, or are the one form of what they restore. */
-export function expectTotalRestore<M extends Restorable>(subject: Subject<M>): void {
+export async function expectTotalRestore<M extends Restorable>(subject: Subject<M>): Promise<void> {
   const { bytes } = subject;
   const recordCount = framesOf(bytes).length - 3;
   const body = bytes.subarray(0, bytes.length - END_BYTES);
@@ -108,7 +108,7 @@ export function expectTotalRestore<M extends Restorable>(subject: Subject<M>): v
     expectOneForm(subject, sealed(altered, recordCount));
   }
   const anyStart = fc.oneof(fc.constant(0), fc.nat(bytes.length));
-  fc.assert(
+  await fc.assert(
     fc.property(anyStart, fc.uint8Array({ maxLength: 60 }), (start, rest) => {
       expectOneForm(subject, concatBytes(bytes.subarray(0, start), rest));
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { Epoch, Revision } from "../../src/common/base/brands.ts";
 import { type Span, spanContains } from "../../src/common/base/span.ts";
@@ -23,7 +23,7 @@ function holding(span: Span, role: Holding["role"], epoch: number, copyId?: numb
 
 test("concurrent writes of any spans leave each key its last holding, also on disk", async () => {
   const spans = fc.tuple(fc.nat(7), fc.nat(7)).map(([at, more]) => spanOf(at, at + 1 + more));
-  const property = fc.asyncProperty(fc.array(spans), fc.nat(5), async (written, settled) => {
+  const property = fc.property(fc.array(spans), fc.nat(5), async (written, settled) => {
     const store = new MemoryStore();
     const holdings = await Holdings.load(store);
     for (const [at, span] of written.entries()) {

@@ -1,5 +1,5 @@
 // The sizes and bytes that a node measures by itself, and the splits that follow from them.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
@@ -98,7 +98,7 @@ test("a store whose estimate fails is served all the same, and measured later", 
 test("the middle has data on both sides, keeps a position whole, and is near the half", async () => {
   const keyBytes = fc.array(fc.constantFrom(0, 1, 97, 255), { minLength: 2, maxLength: 5 });
   const rows = fc.array(fc.tuple(keyBytes, fc.integer({ min: 0, max: 300 })), { maxLength: 60 });
-  const property = fc.asyncProperty(rows, fc.constantFrom(2, 512), async (all, lengthMax) => {
+  const property = fc.property(rows, fc.constantFrom(2, 512), async (all, lengthMax) => {
     const store = new MemoryStore();
     const prefix = lengthMax === 2 ? [] : utf8ToBytes("a/long/common/prefix/");
     const entries = all.map(([key, size]) => {

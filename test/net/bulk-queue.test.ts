@@ -72,7 +72,7 @@ function mostBytes(waiting: ReadonlyMap<number, readonly number[]>): number | un
   return first.group;
 }
 
-test("each group's order is kept, nothing is lost, and lengths and bytes are those of what waits", () => {
+test("each group's order is kept, nothing is lost, and lengths and bytes are those of what waits", async () => {
   const steps = fc.array(
     fc.oneof(
       fc.record({ kind: fc.constant("push" as const), group: fc.nat({ max: 4 }) }),
@@ -81,7 +81,7 @@ test("each group's order is kept, nothing is lost, and lengths and bytes are tho
     ),
     { maxLength: 200 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (list) => {
       const queue = new BulkQueue();
       const waiting = new Map<number, number[]>();

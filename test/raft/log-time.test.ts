@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogTimeMs, MonotonicMs } from "../../src/common/base/brands.ts";
 import { LogTimeClock } from "../../src/directory/raft/leader/log-time.ts";
@@ -45,12 +45,12 @@ test("a clock that goes back adds nothing, and counts on from there (law 7)", ()
   expect(readAt(clock, 230)).toBe(530);
 });
 
-test("log time never decreases, and never outruns its ticks (law 7)", () => {
+test("log time never decreases, and never outruns its ticks (law 7)", async () => {
   const step = fc.record({
     nowMs: fc.double({ min: 0, max: 1e7, noNaN: true }),
     tick: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const clock = clockAt(40, 1_000);
       let lastMs = 40;

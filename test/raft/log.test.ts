@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
 import { RaftLog } from "../../src/directory/raft/log/log.ts";
@@ -67,9 +67,9 @@ test("the bytes after an index count payload and overhead", () => {
   expect(log.bytesAfter(at(2))).toBe(0);
 });
 
-test("the last index with a term at most this one agrees with a scan", () => {
+test("the last index with a term at most this one agrees with a scan", async () => {
   const terms = fc.array(fc.integer({ min: 1, max: 6 }), { maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(terms, fc.nat(7), fc.nat(15), (unordered, term, upToIndex) => {
       const ordered = unordered.toSorted((a, b) => a - b);
       let expected = Math.min(upToIndex, ordered.length);

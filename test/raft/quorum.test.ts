@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex, ReplicaId } from "../../src/common/base/brands.ts";
 import { type Configuration, NO_CONFIGURATION } from "../../src/directory/raft/configuration.ts";
@@ -25,8 +25,8 @@ test("the quorum index is the highest that a majority holds", () => {
   }
 });
 
-test("the quorum index agrees with sorting", () => {
-  fc.assert(
+test("the quorum index agrees with sorting", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(50), { minLength: 1, maxLength: 9 }), (indexes) => {
       const descending = indexes.toSorted((a, b) => b - a);
       const expected = descending[Math.floor(indexes.length / 2)];

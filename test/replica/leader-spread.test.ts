@@ -154,8 +154,8 @@ function stepsFor(leaders: readonly number[], servers: number): number {
   return (leaders.length + 2) * (servers + 1) * (SETTLE_MS / STEP_MS);
 }
 
-test("it ends even, with as few moves as there can be, and no group moves twice", () => {
-  fc.assert(
+test("it ends even, with as few moves as there can be, and no group moves twice", async () => {
+  await fc.assert(
     fc.property(shapes, ({ leaders, delays }) => {
       const all = ids(delays.length);
       const cluster = clusterOf(leaders, delays);
@@ -201,7 +201,7 @@ const LATEST_NEWS: [{ leaders: number[]; delays: number[] }, Election[]] = [
   ],
 ];
 
-test("after whatever elections and failures, what everybody knows of is spread move by move", () => {
+test("after whatever elections and failures, what everybody knows of is spread move by move", async () => {
   const events = fc.array(
     fc.record<Election>({
       steps: fc.integer({ min: 1, max: 20 }),
@@ -212,7 +212,7 @@ test("after whatever elections and failures, what everybody knows of is spread m
     }),
     { maxLength: 8 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(shapes, events, ({ leaders, delays }, changes) => {
       const all = ids(delays.length);
       const cluster = clusterOf(leaders, delays);

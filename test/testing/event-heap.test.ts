@@ -1,12 +1,12 @@
 /** The order of everything that happens in a simulation. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { EventHeap } from "../../src/testing/virtual/event-heap.ts";
 
-test("events come by their time, and those of one time in the order of adding", () => {
+test("events come by their time, and those of one time in the order of adding", async () => {
   const times = fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(times, (added) => {
       const heap = new EventHeap<{ atMs: number; made: number }>();
       for (const [made, atMs] of added.entries()) heap.add(atMs, { atMs, made });

@@ -2,7 +2,7 @@
 // reader, never grant more than the undamaged one, and are never quoted.
 import * as jose from "jose";
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import {
   TOKEN_CHARS_MAX,
@@ -44,7 +44,7 @@ test("a damaged token is refused, unless only unused bits of its signature chang
   const verifier = new TokenVerifier(keySet, "keys", RULES, jose);
   const whole = await verifier.verify(token, Date.now());
   expect(whole).toMatchObject({ identity: { role: "reader", name: "alice", keyspaces: ["kv"] } });
-  const check = fc.asyncProperty(damaged(token), async (text) => {
+  const check = fc.property(damaged(token), async (text) => {
     const found = await verifier.verify(text, Date.now());
     if ("cause" in found) expect(found.message).toMatch(/^the token is not valid \([A-Z_]+\); /);
     else expect([text.slice(0, signed.length), found]).toEqual([signed, whole]);
@@ -61,7 +61,7 @@ test("a signed token with any JSON in its claims gives exactly that identity, or
     cadastre_role: or("node", "admin"),
     cadastre_keyspaces: or(undefined, ["kv"], [], "kv"),
   });
-  const check = fc.asyncProperty(claims, async (given) => {
+  const check = fc.property(claims, async (given) => {
     const found = await verifier.verify(await pki.token({ ...given, iss: "us" }), Date.now());
     if ("cause" in found) return;
     const { sub: name, cadastre_role: role, cadastre_keyspaces: keyspaces } = given;
@@ -120,7 +120,7 @@ test("only so many tokens are verified at once", async () => {
 
 test("a damaged key set is refused when it is loaded, or when it is used", async () => {
   const token = await foreign.token({ iss: "us" });
-  const check = fc.asyncProperty(damaged(keySet), async (text) => {
+  const check = fc.property(damaged(keySet), async (text) => {
     const verify = async () =>
       new TokenVerifier(text, "keys", RULES, jose).verify(token, Date.now());
     const found = await verify().catch((error: unknown) => error);
@@ -133,7 +133,7 @@ test("a damaged key set is refused when it is loaded, or when it is used", async
   );
 });
 
-test("an identity that is read from damaged names is exactly what one of the names spells", () => {
+test("an identity that is read from damaged names is exactly what one of the names spells", async () => {
   const names =
     "DNS:a.example, URI:cadastre://node/n1?keyspace=users&keyspace=orders, IP Address:::1";
   const check = fc.property(damaged(names), (text) => {
@@ -141,7 +141,7 @@ test("an identity that is read from damaged names is exactly what one of the nam
     if (!found.ok || found.value === undefined) return;
     expect(text.split(", ")).toContain(`URI:${identityToUri(found.value)}`);
   });
-  fc.assert(check, { ...RUNS, numRuns: 5_000 });
+  await fc.assert(check, { ...RUNS, numRuns: 5_000 });
 });
 
 test.each([
@@ -166,7 +166,7 @@ test.each(["ca", "cert", "key"] as const)(
     const paths = { ...(await pki.issue("peer/1")), ca: pki.write(pki.authority.cert) };
     const files = new TlsFiles(paths);
     let refused = 0;
-    const check = fc.asyncProperty(damaged(readFileSync(paths[which], "utf8")), async (text) => {
+    const check = fc.property(damaged(readFileSync(paths[which], "utf8")), async (text) => {
       const before = files.current;
       pki.write(text, paths[which]);
       await files.reload().catch((error: Error) => {

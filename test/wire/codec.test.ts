@@ -44,15 +44,15 @@ test.each([...NOT_COUNTS, 2 ** 32, 2 ** 32 - 1])(
   },
 );
 
-test("every safe integer passes a 64-bit field exactly, and no other number does", () => {
-  fc.assert(
+test("every safe integer passes a 64-bit field exactly, and no other number does", async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (value) => {
       const bytes = ours.encode({ nodeId: "", incarnation: value });
       expect(bytes).toEqual(loaders.serialize({ nodeId: "", incarnation: String(value) }));
       expect(ours.decode(bytes)).toEqual({ nodeId: "", incarnation: value });
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: 2n ** 53n, max: 2n ** 64n - 1n }), (value) => {
       const flaw = ours.decode(loaders.serialize({ incarnation: String(value) }));
       expect(flaw).toBeInstanceOf(Flaw);
@@ -61,9 +61,9 @@ test("every safe integer passes a 64-bit field exactly, and no other number does
   );
 });
 
-test("text of any length and script is written as the protobuf library writes it", () => {
+test("text of any length and script is written as the protobuf library writes it", async () => {
   const texts = fc.oneof(fc.string({ maxLength: 300 }), fc.string({ unit: "grapheme" }));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, fc.constantFrom(1, 1, 200, 9_000), (text, times) => {
       const value = { nodeId: text.repeat(times), incarnation: 1 };
       const bytes = ours.encode(value);

@@ -109,8 +109,8 @@ function scattered(type: protobuf.Type, message: Plain, draw: Draw): Uint8Array[
 }
 
 function testType<T>(name: string, type: protobuf.Type, ours: Serializer<T>, of: Samples): void {
-  test(`every encoding of ${name} is read alike`, () => {
-    const draws = fc.noBias(fc.infiniteStream(fc.nat()));
+  test(`every encoding of ${name} is read alike`, async () => {
+    const draws = fc.noBias(fc.iterator(fc.nat(), { minLength: Infinity }));
     const check = fc.property(of, draws, (value, numbers) => {
       const bytes = ours.encode(value as T);
       const wanted = ours.decode(bytes);
@@ -120,7 +120,7 @@ function testType<T>(name: string, type: protobuf.Type, ours: Serializer<T>, of:
       const parts = scattered(type, theirs as never, (bound) => numbers.next().value % bound);
       expect(ours.decode(Buffer.concat(parts))).toEqual(wanted);
     });
-    fc.assert(check, { numRuns: 30, endOnFailure: true });
+    await fc.assert(check, { numRuns: 30, endOnFailure: true });
   });
 }
 

@@ -11,8 +11,8 @@ const { request, answer } = SAMPLES.directory.lookupBatch;
 const id = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const timeoutMs = fc.integer({ min: 1, max: 60_000 });
 
-test("batches and their answers arrive as they were sent, a second time, too", () => {
-  fc.assert(
+test("batches and their answers arrive as they were sent, a second time, too", async () => {
+  await fc.assert(
     fc.property(id, timeoutMs, request, answer, (ownId, leftMs, batch, routes) => {
       const lookups = { id: ownId, timeoutMs: leftMs, batch: ok(batch) };
       const sent = LOOKUP_STREAM.encodeRequest(lookups);

@@ -26,8 +26,8 @@ test("every method of the proto files is in the table, once, and nothing else is
 for (const { service, method, row } of methodRows()) {
   const { request, answer } = samplesOf(service, method);
 
-  test(`a request of ${method} arrives as it was sent`, () => {
-    fc.assert(
+  test(`a request of ${method} arrives as it was sent`, async () => {
+    await fc.assert(
       fc.property(request, (sent) => {
         expect(row.decodeRequest(row.encodeRequest(sent))).toEqual({ ok: true, value: sent });
       }),
@@ -35,8 +35,8 @@ for (const { service, method, row } of methodRows()) {
     );
   });
 
-  test(`an answer of ${method} arrives as it was sent`, () => {
-    fc.assert(
+  test(`an answer of ${method} arrives as it was sent`, async () => {
+    await fc.assert(
       fc.property(answer, (sent) => {
         expect(row.decodeAnswer(row.encodeAnswer(sent))).toEqual({ ok: true, value: sent });
       }),
@@ -44,9 +44,9 @@ for (const { service, method, row } of methodRows()) {
     );
   });
 
-  test(`the protobuf library reads and writes the same messages of ${method}`, () => {
+  test(`the protobuf library reads and writes the same messages of ${method}`, async () => {
     const { requestType, responseType } = there(LOADED.find(({ path }) => path === row.path));
-    fc.assert(
+    await fc.assert(
       fc.property(request, answer, (asked, answered) => {
         const plain = requestType.deserialize(row.encodeRequest(asked));
         expect(row.decodeRequest(requestType.serialize(plain))).toEqual({ ok: true, value: asked });
@@ -57,14 +57,14 @@ for (const { service, method, row } of methodRows()) {
     );
   });
 
-  test(`${method} answers any bytes with a value or a refusal, and never throws`, () => {
+  test(`${method} answers any bytes with a value or a refusal, and never throws`, async () => {
     const damaged = fc.tuple(request, fc.nat(), fc.nat({ max: 255 })).map(([sent, at, byte]) => {
       const bytes = Buffer.from(row.encodeRequest(sent));
       if (bytes.length > 0) bytes[at % bytes.length] = byte;
       return bytes;
     });
     const random = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(damaged, random), (bytes) => {
         const decoded = row.decodeRequest(bytes);
         if (!decoded.ok) expect(decoded.error).toMatchObject({ reason: "INVALID" });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
 import { bytesToHex, hexToBytes } from "../../src/common/base/bytes.ts";
@@ -101,7 +101,7 @@ test("a message of too many bytes is refused as a whole", () => {
   expect(unpack(packed)).toMatchObject({ field: "append_entries.entries" });
 });
 
-test("arbitrary and damaged bytes give entries or a refusal, never an exception", () => {
+test("arbitrary and damaged bytes give entries or a refusal, never an exception", async () => {
   const good = packEntries([entry(10), entry(11), entry(12)]);
   const damaged = fc
     .tuple(fc.nat(good.length - 1), fc.integer({ min: 0, max: 255 }), fc.nat(good.length))
@@ -110,7 +110,7 @@ test("arbitrary and damaged bytes give entries or a refusal, never an exception"
       if (at < end) bytes[at] = byte;
       return bytes;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), damaged), (bytes) => {
       const entries = unpack(bytes);
       if (!Array.isArray(entries)) return;

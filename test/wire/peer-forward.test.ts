@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../src/common/base/brands.ts";
 import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
@@ -118,7 +118,7 @@ const REASONS: Record<ForwardFailure, true> = {
   shuttingDown: true,
 };
 
-test("every answer arrives as it was given", () => {
+test("every answer arrives as it was given", async () => {
   const failures = fc.record({
     kind: fc.constant("failed" as const),
     outcome: fc.constantFrom("notApplied" as const, "unknown" as const),
@@ -129,7 +129,7 @@ test("every answer arrives as it was given", () => {
     index: fc.maxSafeNat().map((value) => Math.max(1, value)),
     result: fc.uint8Array({ maxLength: 50 }),
   }) as unknown as fc.Arbitrary<ForwardAnswer>;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(failures, applied), (answer) => {
       expect(receivedAnswer(forwardAnswerToProto(answer))).toEqual({ ok: true, value: answer });
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Envelope, Message } from "../../src/directory/raft/messages.ts";
 import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
@@ -27,8 +27,8 @@ function received(envelope: RaftEnvelope): Envelope | Flaw {
 
 test.each(Object.entries(MESSAGES))(
   "a %s arrives as it was sent, also by way of the loader",
-  (kind, message) => {
-    fc.assert(
+  async (kind, message) => {
+    await fc.assert(
       fc.property(envelopeOf(message), (envelope) => {
         expect(decoded(encoded(envelope))).toEqual(envelope);
         const loaded = there(requestDeserialize(encoded(envelope)).batch?.envelopes[0]);
@@ -39,8 +39,8 @@ test.each(Object.entries(MESSAGES))(
   },
 );
 
-test("the estimated size of a message is never below its encoded size by much", () => {
-  fc.assert(
+test("the estimated size of a message is never below its encoded size by much", async () => {
+  await fc.assert(
     fc.property(envelopeOf(fc.oneof(...Object.values(MESSAGES))), (envelope) => {
       expect(encoded(envelope).length).toBeLessThanOrEqual(envelopeBytes(envelope));
     }),

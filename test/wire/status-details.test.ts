@@ -42,8 +42,8 @@ const refusals: fc.Arbitrary<Refusal> = fc.record({
   descriptors: fc.array(shortDescriptor, { maxLength: 3 }),
 });
 
-test("a refusal passes through a status unchanged, with the code of the one table", () => {
-  fc.assert(
+test("a refusal passes through a status unchanged, with the code of the one table", async () => {
+  await fc.assert(
     fc.property(refusals, (sent) => {
       const failure = refusalToStatus(sent);
       expect(failure.code).toBe(reasonRow(sent.reason).grpc);
@@ -150,13 +150,13 @@ test("a message is one line and can always be sent in a header", () => {
   expect(() => encodeURI(sent.details)).not.toThrow();
 });
 
-test("any bytes are read without a throw, and foreign ones are not believed", () => {
-  fc.assert(
+test("any bytes are read without a throw, and foreign ones are not believed", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       expect(detailsToRefusal(bytes)).toBeUndefined();
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(refusals, fc.nat(), fc.nat({ max: 255 }), (sent, at, byte) => {
       const bytes = detailsOf(sent);
       bytes[at % bytes.length] = byte;

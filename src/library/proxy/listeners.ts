@@ -54,7 +54,7 @@ export function middleware(front: Front, onAttach: (server: Server) => void): Mi
     response: ServerResponse,
     next: () => unknown,
   ): void => {
-    const { server } = request.socket as { readonly server?: Server };
+    const { server } = request.socket as unknown as { readonly server?: Server };
     if (server && !attached.has(server) && server.listenerCount("upgrade") > 0) {
       front.warn(
         new Error(

@@ -1,7 +1,7 @@
 // `routes.request`, and the shortcuts that it shares with `routes.fetch`.
 import { PassThrough, type Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { collectBody } from "../../../src/library/http/body.ts";
 import {
@@ -107,9 +107,9 @@ test("a plain request is what the standard Request makes of its options", async 
   }
 });
 
-test("a key of any length and alphabet stands for its UTF-8 bytes", () => {
+test("a key of any length and alphabet stands for its UTF-8 bytes", async () => {
   const unit = fc.constantFrom("a", "\x7f", "\x80", "€", "a".repeat(31));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 5 }), (key) => {
       expect(keyToBytes(key)).toStrictEqual(new TextEncoder().encode(key));
     }),

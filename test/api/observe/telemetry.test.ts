@@ -1,6 +1,6 @@
 // Spans and metrics. Each test registers the SDK after it has connected.
 import { propagation, trace } from "@opentelemetry/api";
-import { SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
+import { SimpleSpanProcessor } from "@opentelemetry/sdk-trace";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Rejection } from "../../../src/index.ts";
 import { LEASE_MS, World } from "../../kit/virtual/world.ts";

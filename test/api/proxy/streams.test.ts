@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Sender } from "ws";
 import { FrameScanner } from "../../../src/library/proxy/websocket/frames.ts";
@@ -138,9 +138,9 @@ describe.each(FACES)("%s", (face) => {
   );
 });
 
-test("frame boundaries are found however the bytes are cut", () => {
+test("frame boundaries are found however the bytes are cut", async () => {
   const frame = fc.tuple(fc.constantFrom(0, 1, 125, 126, 65_535, 65_536), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame), fc.constantFrom(3, 7, 130, 70_000), (shapes, step) => {
       const frames = shapes.map(([bytes, mask]) =>
         Buffer.concat(

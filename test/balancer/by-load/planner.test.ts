@@ -1,5 +1,5 @@
 // The load planner, on single pictures and over simulated time.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { planByLoad } from "../../../src/directory/balancer/choose/by-load/search.ts";
 import {
@@ -213,7 +213,7 @@ describe("one plan", () => {
     expect(stepsOf(picture("a", ranges.with(0, range("0", "a", [0], { bytes: 1 }))))).toEqual([]);
   });
 
-  test("keeps every rule and budget, and never raises the peak", () => {
+  test("keeps every rule and budget, and never raises the peak", async () => {
     const id = fc.constantFrom("a", "b", "c", "d", "e");
     const anyRange = fc.record({
       nodeId: id,
@@ -250,7 +250,7 @@ describe("one plan", () => {
       const peak = (when: "before" | "after") => Math.max(...plan.nodes.map((node) => node[when]));
       expect(peak("after")).toBeLessThanOrEqual(peak("before"));
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
     expect(moveCount).toBeGreaterThan(20);
   });
 });

@@ -33,7 +33,7 @@ export function openMutationPipe(address: string, method: string, timeoutMs: num
       open.delete(id);
     }
   });
-  stream.on("error", (error) => {
+  stream.on("error", (error: Error) => {
     for (const done of open.values()) done(error, NOTHING);
   });
   const flush = (): void => {

@@ -54,7 +54,7 @@ function openStream(address: string, path: string): Pipe {
   const stream = client.makeBidiStreamRequest<Buffer, Buffer>(path, asIs, asIs, new Metadata());
   const waiting: Done[] = [];
   stream.on("data", (answer: Buffer) => waiting.shift()?.(undefined, answer));
-  stream.on("error", (error) => {
+  stream.on("error", (error: Error) => {
     for (const done of waiting.splice(0)) done(error, NOTHING);
   });
   return {

@@ -13,7 +13,7 @@ import { SUBJECT } from "../clusters/subject.ts";
 import { atMost, type RowHead } from "../report/results.ts";
 
 const HOOK = JSON.stringify(fileURLToPath(new URL("say-cpu.cjs", import.meta.url)));
-/** Node 20 reads extra certificates at every start, which would make all ratios look better. */
+/** Node reads extra certificates at every start, which would make all ratios look better. */
 const ENV = { NODE_OPTIONS: `--require ${HOOK}`, NODE_EXTRA_CA_CERTS: "" };
 const GRPC = ["@grpc/grpc-js"];
 const SERVER_PACKAGES = [...GRPC, "fastify", "level", "pino"];

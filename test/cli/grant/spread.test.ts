@@ -1,12 +1,12 @@
 // How ranges are divided among nodes.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { spreadEvenly } from "../../../src/cli/verbs/grant/spread.ts";
 
 const nodes = fc.uniqueArray(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 12 });
 
-test("every range is assigned once, in order, in blocks whose sizes differ by one at most", () => {
-  fc.assert(
+test("every range is assigned once, in order, in blocks whose sizes differ by one at most", async () => {
+  await fc.assert(
     fc.property(fc.nat(300), nodes, (count, nodeIds) => {
       const items = Array.from({ length: count }, (_, at) => at);
       const assigned = spreadEvenly(items, nodeIds);

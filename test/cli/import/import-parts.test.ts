@@ -1,5 +1,5 @@
 // Parts of an import: bounded, complete, in order.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   importParts,
@@ -19,8 +19,8 @@ const ranges = fc.array(
   { maxLength: 300 },
 );
 
-test("together the parts hold every row once, in order, and none is too large", () => {
-  fc.assert(
+test("together the parts hold every row once, in order, and none is too large", async () => {
+  await fc.assert(
     fc.property(ranges, (shapes) => {
       const map = shapes.map(([bytes, owner]) => rangeOf(bytes, owner));
       const parts = importParts(map);

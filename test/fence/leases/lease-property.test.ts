@@ -1,7 +1,7 @@
 // Law 8 and 10 against a model of the service: whatever is delayed, repeated, reordered or lost,
 // and however both clocks err within their bounds, the owner gives up first and never believes in
 // an extension that the service did not make.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CLOCK_RATE_ERROR } from "../../../src/common/base/time/lease-timing.ts";
 import { type AskedRange, isHolding } from "../../../src/library/fence/leases/hold.ts";
@@ -284,13 +284,13 @@ function take<T>(items: T[], at: number, keep: boolean): T | undefined {
 }
 
 /** Runs worlds from the same beginning, and checks after every step. */
-function checkWorlds(
+async function checkWorlds(
   ops: fc.Arbitrary<Op>,
   begin: readonly Op[],
   numRuns: number,
-): Record<"served" | "extended" | "lapsed" | "handedOver" | "kept", number> {
+): Promise<Record<"served" | "extended" | "lapsed" | "handedOver" | "kept", number>> {
   const seen = { served: 0, extended: 0, lapsed: 0, handedOver: 0, kept: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(ops, { minLength: 30, maxLength: 120 }), (run) => {
       const world = new LeaseRun();
       for (const one of [...begin, ...run]) {
@@ -310,15 +310,19 @@ function checkWorlds(
 
 // The counts say that the runs have been where it matters.
 
-test("the owner always gives up first, and believes in no extension that was not made (laws 8, 10)", () => {
-  const seen = checkWorlds(op, [], 1_500);
+test("the owner always gives up first, and believes in no extension that was not made (laws 8, 10)", async () => {
+  const seen = await checkWorlds(op, [], 1_500);
   expect(seen.served).toBeGreaterThan(1_000);
   expect(seen.extended).toBeGreaterThan(1_000);
   expect(seen.lapsed).toBeGreaterThan(20);
 });
 
-test("nobody is served here whom the service has given to another by a hand-over (law 12)", () => {
-  const seen = checkWorlds(handOverOp, [{ kind: "grantUs", index: 0 }, { kind: "round" }], 800);
+test("nobody is served here whom the service has given to another by a hand-over (law 12)", async () => {
+  const seen = await checkWorlds(
+    handOverOp,
+    [{ kind: "grantUs", index: 0 }, { kind: "round" }],
+    800,
+  );
   expect(seen.served).toBeGreaterThan(1_000);
   expect(seen.handedOver).toBeGreaterThan(150);
   expect(seen.kept).toBeGreaterThan(15);

@@ -1,6 +1,6 @@
 // Law 8 against a service that applies the rule literally, key by key. Ranges are split, merged,
 // excepted and given successors while frames and answers arrive late, twice, or as snapshots.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { spansOverlap } from "../../../src/common/base/span.ts";
 import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
@@ -140,9 +140,9 @@ const ops = fc.array(fc.tuple(fc.constantFrom(...OPS), fc.nat(5)), {
   maxLength: 80,
 });
 
-test("no key's deadline at the owner is one that the service did not give it", () => {
+test("no key's deadline at the owner is one that the service did not give it", async () => {
   let extended = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(ops, (run) => {
       const world = new RenewalRun();
       world.run("snapshot", 1);
@@ -159,9 +159,9 @@ test("no key's deadline at the owner is one that the service did not give it", (
   expect(extended).toBeGreaterThan(50_000);
 });
 
-test("a renewal that is answered at once extends every held key that the service extended", () => {
+test("a renewal that is answered at once extends every held key that the service extended", async () => {
   let extended = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(ops, (run) => {
       const world = new RenewalRun();
       world.run("snapshot", 1);

@@ -1,5 +1,5 @@
 // Renewals in a line: what each names of those before it (law 13).
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RenewalLine } from "../../../src/library/fence/renewal/renewal-line.ts";
 import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
@@ -71,12 +71,12 @@ test("when no more could be named, the newest is sent again unchanged until one 
   });
 });
 
-test("whatever is lost, late or repeated, a lone process never looks like two (law 13)", () => {
+test("whatever is lost, late or repeated, a lone process never looks like two (law 13)", async () => {
   const op = fc.record({
     kind: fc.constantFrom("send", "send", "apply", "applyOld", "answer"),
     at: fc.nat({ max: 200 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(op, { maxLength: 300 }), (ops) => {
       const renewals = line();
       const sent: { pair: RenewalPair; known: readonly RenewalPair[] }[] = [];
@@ -100,9 +100,9 @@ test("whatever is lost, late or repeated, a lone process never looks like two (l
   );
 });
 
-test("of two copies of a line, the group goes on with one at most (law 13)", () => {
+test("of two copies of a line, the group goes on with one at most (law 13)", async () => {
   const op = fc.record({ copy: fc.boolean(), isLost: fc.boolean(), isAnswered: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: 5 }), fc.array(op, { maxLength: 60 }), (before, ops) => {
       let last: RenewalPair | undefined;
       // Both have sent the same until the machine was copied; from then on nonces are their own.

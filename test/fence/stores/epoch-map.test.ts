@@ -1,5 +1,5 @@
 // Epochs by span: a later one forgets only what it covers wholly.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { compareStrings, OrderedMap } from "../../../src/common/base/collections/ordered-map.ts";
 import { EpochMap, spanKey } from "../../../src/library/fence/epochs/epoch-map.ts";
@@ -28,8 +28,8 @@ function keySpanOf(digit: number): RememberedEpoch["span"] {
   return span(`${digit}x`, `${digit}y`);
 }
 
-test("a key's fence is the largest epoch of any span that ever held it (law 17)", () => {
-  fc.assert(
+test("a key's fence is the largest epoch of any span that ever held it (law 17)", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(remembered, { minLength: 1, maxLength: 3 })), (batches) => {
       const map = new EpochMap();
       const stored = new Map<string, RememberedEpoch>();
@@ -70,8 +70,8 @@ test("a key's fence is the largest epoch of any span that ever held it (law 17)"
   );
 });
 
-test("the map lists exactly the records that its changes have left in a store", () => {
-  fc.assert(
+test("the map lists exactly the records that its changes have left in a store", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(remembered, { minLength: 1, maxLength: 3 })), (batches) => {
       const map = new EpochMap();
       const stored = new Map<string, RememberedEpoch>();

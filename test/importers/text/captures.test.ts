@@ -1,5 +1,5 @@
 // Maps as people capture them give the same ranges as the clean listing, in every format.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type ImportedMap, isImportable } from "../../../src/cli/importers/imported-map.ts";
 import { decodeText, NotTextError } from "../../../src/cli/importers/text/decode.ts";
@@ -92,10 +92,10 @@ test("skipped titles are reported, and a damaged line is not also reported as a 
   expect(findingsOf(map, "gap")).toEqual([]);
 });
 
-test("bytes may be cut into chunks anywhere", () => {
+test("bytes may be cut into chunks anywhere", async () => {
   const texts = fc.string({ unit: fc.constantFrom("a", "é", "語", "😀") });
   const encodings = fc.constantFrom<BufferEncoding>("utf8", "utf16le");
-  fc.assert(
+  await fc.assert(
     fc.property(texts, encodings, fc.integer({ min: 1, max: 7 }), (text, encoding, size) => {
       const bytes = Buffer.from(`ab${text}`, encoding);
       const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>

@@ -120,7 +120,7 @@ test(
     cpSync(path.join(ROOT, "test/fixtures/commonjs"), app, { recursive: true });
     writeFileSync(path.join(app, "package.json"), '{ "name": "app" }');
     // This is the last TypeScript with the resolver node10.
-    const tools = ["jest@30.5.2", "typescript@5.9.3", "@types/node@20.19.43"];
+    const tools = ["jest@30.5.2", "typescript@5.9.3", "@types/node@26.6.13"];
     await run(app, "npm", "install", "--ignore-scripts", "--no-audit", await tarball(), ...tools);
     const tsc = "tsc typed.ts --noEmit --strict --esModuleInterop --target es2022 --types node";
     for (const module of ["commonjs --moduleResolution node10", "node16"]) {

@@ -8,7 +8,6 @@ import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddress, freeAddresses, freeBasePort } from "../../kit/processes/ports.ts";
-import { SHORT_LIVED_ENV } from "../../kit/processes/short-lived.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { documentedLines, type Line, wordsOf } from "../../docs/commands/lines.ts";
 import { Service } from "../../sidecar/support.ts";
@@ -124,7 +123,7 @@ class Folder {
       text,
     );
     if (!isAlone && this.daemons.length === 0) throw new Error(`"${text}" needs a row in BEFORE`);
-    const running = start(BINARY, words, { cwd: this.#cwd, env: { ...SHORT_LIVED_ENV, ...env } });
+    const running = start(BINARY, words, { cwd: this.#cwd, env });
     const ready = DAEMONS.find(([verb]) => verb.test(text))?.[1];
     if (ready === undefined) {
       expect((await running.ended).code, `${text}: ${running.output()}`).toBe(exitCode);

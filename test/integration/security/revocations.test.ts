@@ -97,8 +97,9 @@ test("a revocation reaches every port, and outlasts the server", async () => {
   );
   const withoutToken = await keepAsking(metrics, workload);
   const front = "--keyspace=t --key-path=/t/:key --listen-tls=mutual";
+  const upstream = (await Service.start()).address;
   const [sidecar, router] = await Promise.all([
-    run("node/a", `sidecar a ${front} --upstream=${(await Service.start()).address}`),
+    run("node/a", `sidecar a ${front} --upstream=${upstream}`),
     run("router/r", "router"),
   ]);
   const gateway = await run("reader/g", `gateway ${front}`, router.listen);

@@ -1,6 +1,6 @@
 // Buckets: where objects go, how many buckets it takes, and the scan that puts them in order again.
 import { once } from "node:events";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
 import { spanContains } from "../../../src/common/base/span.ts";
@@ -56,8 +56,8 @@ async function idsOf(rows: AsyncIterable<Row>): Promise<number[]> {
   return ids;
 }
 
-test("an object's bucket is its unsigned hash modulo the count", () => {
-  fc.assert(
+test("an object's bucket is its unsigned hash modulo the count", async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.integer({ min: 1, max: 4_096 }), (name, count) => {
       const hash = BigInt(`0x${bytesToHex(positionOf("xxh64", tupleToKey([name])))}`) ^ (1n << 63n);
       expect(bucketOf([name], count)).toBe(Number(hash % BigInt(count)));
@@ -70,7 +70,7 @@ test("a scan gives the tenant's objects within the bounds, in order, at the fan-
   const bound = fc.option(fc.tuple(id), { nil: undefined, freq: 2 });
   const cases = fc.record({ bucketCount: fc.constantFrom(1, 2, 7, 300), start: bound, end: bound });
   await fc.assert(
-    fc.asyncProperty(fc.uniqueArray(id, { size: "medium" }), cases, async (ids, one) => {
+    fc.property(fc.uniqueArray(id, { size: "medium" }), cases, async (ids, one) => {
       const input = { tenant: "acme", ...one };
       const store = new Store(input, ids);
       let readCount = 0;

@@ -1,5 +1,5 @@
 // Where a key's tenant begins and ends, and which split keys leave every tenant whole.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToUtf8, compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { type Span, spanContains } from "../../../src/common/base/span.ts";
@@ -47,7 +47,7 @@ test("a tuple's tenant is its first elements, and a shorter or malformed key has
 
 test.each([{ tenantSeparator: "\0" }, { tenantFields: 1 }])(
   "with %j, moved keys ascend, and none comes between two keys of a tenant",
-  (settings) => {
+  async (settings) => {
     const bytes = fc.array(fc.constantFrom(0, 1, 2, 0x15, 0xff), { minLength: 1, maxLength: 5 });
     const keyLists = fc.uniqueArray(bytes, { selector: String, maxLength: 12 });
     const property = fc.property(keyLists, (lists) => {
@@ -63,6 +63,6 @@ test.each([{ tenantSeparator: "\0" }, { tenantFields: 1 }])(
         for (const { startKey } of around) expect(startKey).toEqual(key);
       }
     });
-    fc.assert(property, { numRuns: 500, seed: 1 });
+    await fc.assert(property, { numRuns: 500, seed: 1 });
   },
 );

@@ -1,5 +1,5 @@
 // Tuples: FoundationDB's bytes, and an order that is stated here without any encoding.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesToHex, compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { ok } from "../../../src/common/base/result.ts";
@@ -81,8 +81,8 @@ test.each<[string, TupleElement]>([
   expect(keyToTuple(Buffer.from(hex, "hex"))).toEqual(ok([element]));
 });
 
-test("keys are ordered as their tuples are, and give them back", () => {
-  fc.assert(
+test("keys are ordered as their tuples are, and give them back", async () => {
+  await fc.assert(
     fc.property(pairs, ([a, b]) => {
       const order = Math.sign(compareBytes(tupleToKey(a), tupleToKey(b)));
       expect(order).toBe(compare(rankOf(a), rankOf(b)));
@@ -92,9 +92,9 @@ test("keys are ordered as their tuples are, and give them back", () => {
   );
 });
 
-test("a tuple's span holds what begins with its elements, and nothing else", () => {
+test("a tuple's span holds what begins with its elements, and nothing else", async () => {
   expect(spanContains(tupleSpan(["a"]), tupleToKey(["a\0"]))).toBe(false);
-  fc.assert(
+  await fc.assert(
     fc.property(pairs, ([a, b]) => {
       expect(spanContains(tupleSpan(a), tupleToKey([...a, ...b]))).toBe(true);
       const begins = compare(rankOf(a), rankOf(b.slice(0, a.length))) === 0;
@@ -119,9 +119,9 @@ test("what would not come back as it was is refused", () => {
   for (const element of unfit) expect(() => tupleToKey([element])).toThrow("a tuple cannot hold");
 });
 
-test("bytes that are no tuple are an answer, not an exception", () => {
+test("bytes that are no tuple are an answer, not an exception", async () => {
   for (const hex of ["0261", "02ff00", "1601", "1d", "0500ff", "03", "ff", "05".repeat(50_000)]) {
     expect(keyToTuple(Buffer.from(hex, "hex")).ok).toBe(false);
   }
-  fc.assert(fc.property(fc.uint8Array({ max: 0x34 }), (key) => void keyToTuple(key)));
+  await fc.assert(fc.property(fc.uint8Array({ max: 0x34 }), (key) => void keyToTuple(key)));
 });

@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdtemp, rename, rm, symlink } from "node:fs/promises";
+import { mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { tmpdir, userInfo } from "node:os";
 import path from "node:path";
@@ -77,6 +77,7 @@ export async function releasedBuild(release: Release): Promise<Build> {
     const compiler = path.join(ROOT, "node_modules/typescript/bin/tsc");
     await outputOf(start(compiler, ["-p", "tsconfig.json", "--noCheck"], { cwd: draft }));
     await addBundle(release, draft);
+    await addOlderPackages(draft);
     await rename(draft, root).catch((cause: unknown) => {
       if (existsSync(path.join(root, "dist/cli/main.js"))) return;
       throw new Error(`${root} holds an incomplete build; delete it`, { cause });
@@ -93,6 +94,13 @@ async function addBundle(release: Release, root: string): Promise<void> {
   if (bundler === undefined) return;
   await outputOf(start(path.join(root, bundler), [dist], { cwd: root }));
   await rename(path.join(dist, "package.json"), path.join(dist, "bundle/package.json"));
+}
+
+/** Releases up to 0.6.0 use handlers that undici 8 has dropped. Node looks in dist first. */
+async function addOlderPackages(root: string): Promise<void> {
+  const folder = path.join(root, "dist/node_modules");
+  await mkdir(folder);
+  await symlink(path.join(ROOT, "node_modules/undici-7"), path.join(folder, "undici"));
 }
 
 async function extractRelease(commit: string, folder: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** The digest of snapshots, against its description. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Bytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { Digest } from "../../../src/directory/machine/common/digest.ts";
@@ -25,10 +25,10 @@ function mixedHalf(bytes: Bytes): bigint {
   return mixed ^ (mixed >> 16n);
 }
 
-test("the first half is CRC-32C and the second the mixing hash, both in 8 hex digits", () => {
+test("the first half is CRC-32C and the second the mixing hash, both in 8 hex digits", async () => {
   // The check value of CRC-32C that its catalogues give.
   expect(hexOf(utf8ToBytes("123456789")).slice(0, 8)).toBe("e3069283");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 50 }), (bytes) => {
       expect(hexOf(bytes)).toMatch(/^[0-9a-f]{16}$/);
       expect(hexOf(bytes).slice(8)).toBe(mixedHalf(bytes).toString(16).padStart(8, "0"));
@@ -37,8 +37,8 @@ test("the first half is CRC-32C and the second the mixing hash, both in 8 hex di
   );
 });
 
-test("as a number it is the first 53 of its 64 bits", () => {
-  fc.assert(
+test("as a number it is the first 53 of its 64 bits", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 50 }), (bytes) => {
       const digest = new Digest();
       digest.update(bytes);
@@ -49,8 +49,8 @@ test("as a number it is the first 53 of its 64 bits", () => {
   );
 });
 
-test("a digest is the same however the bytes are split, and each byte and the length count", () => {
-  fc.assert(
+test("a digest is the same however the bytes are split, and each byte and the length count", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 60 }), fc.nat(60), (bytes, at) => {
       const whole = hexOf(bytes);
       expect(hexOf(bytes.subarray(0, at), new Uint8Array(0), bytes.subarray(at))).toBe(whole);

@@ -1,6 +1,6 @@
 /** The stored forms of the root's requests and answers; layout as in the shard's codec test. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DATA_KINDS, LEASE_MODES } from "../../../src/directory/machine/common/keyspace-modes.ts";
 import type { GroupId, Incarnation, Revision, ServerId } from "../../../src/common/base/brands.ts";
@@ -225,7 +225,7 @@ const node = {
   capacity: anyUint,
 };
 
-test("any request is read back as it was written", () => {
+test("any request is read back as it was written", async () => {
   const command: fc.Arbitrary<RootRequest["command"]> = fc.oneof(
     fc.record({
       kind: fc.constant("createKeyspace" as const),
@@ -240,10 +240,13 @@ test("any request is read back as it was written", () => {
       renewIntervalMs: anyUint,
     }),
   );
-  expectRoundTrip(ROOT.requestCodec, fc.record({ requestId: fc.constant(undefined), command }));
+  await expectRoundTrip(
+    ROOT.requestCodec,
+    fc.record({ requestId: fc.constant(undefined), command }),
+  );
 });
 
-test("any answer is read back as it was written", () => {
+test("any answer is read back as it was written", async () => {
   const spans = fc.array(
     fc.record({ startKey: anyKey, endKey: maybe(anyKey), group: branded<GroupId>() }),
     { maxLength: 3 },
@@ -268,5 +271,5 @@ test("any answer is read back as it was written", () => {
     }),
   );
   const answers = fc.record({ replayed: fc.boolean(), revision: branded<Revision>(), result });
-  expectRoundTrip(ROOT.answerCodec, answers);
+  await expectRoundTrip(ROOT.answerCodec, answers);
 });

@@ -190,8 +190,8 @@ test("the root's form is stored: its golden bytes never change within a version"
   expect(restored.state).toEqual(goldenRoot().state);
 });
 
-test("cut, altered and invented bytes are refused or the one form of a root, and never thrown on", () => {
-  expectTotalRestore(subjectOf(snapshotOf(goldenRoot())));
+test("cut, altered and invented bytes are refused or the one form of a root, and never thrown on", async () => {
+  await expectTotalRestore(subjectOf(snapshotOf(goldenRoot())));
 });
 
 test("a root without a record, or with one twice or out of place, is refused or another one", () => {

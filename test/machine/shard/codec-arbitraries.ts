@@ -1,6 +1,6 @@
 /** Arbitrary commands and results of the shard, for the round trips of its codecs. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
 import { DATA_KINDS, LEASE_MODES } from "../../../src/directory/machine/common/keyspace-modes.ts";
 import type { RequestId } from "../../../src/directory/machine/common/requests/request-ids.ts";

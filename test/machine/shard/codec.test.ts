@@ -7,7 +7,7 @@
  * length and its elements; a word of a fixed list is its position; a union is its tag and fields.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DATA_KINDS, LEASE_MODES } from "../../../src/directory/machine/common/keyspace-modes.ts";
 import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
@@ -520,18 +520,18 @@ function anyBytes(): Uint8Array {
   return new Uint8Array([1, 2, 3]);
 }
 
-test("any request is read back as it was written", () => {
-  expectRoundTrip(
+test("any request is read back as it was written", async () => {
+  await expectRoundTrip(
     SHARD.requestCodec,
     fc.record({ requestId: maybe(anyRequestId), command: anyCommand }),
   );
 });
 
-test("any answer is read back as it was written", () => {
+test("any answer is read back as it was written", async () => {
   const answers = fc.record({
     replayed: fc.boolean(),
     revision: branded<Revision>(),
     result: anyResult,
   });
-  expectRoundTrip(SHARD.answerCodec, answers);
+  await expectRoundTrip(SHARD.answerCodec, answers);
 });

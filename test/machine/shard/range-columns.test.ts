@@ -1,6 +1,6 @@
 /** Ranges in a snapshot of cluster version 5: their bytes, their cost, and what is refused. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { Incarnation, LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
 import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
@@ -186,7 +186,7 @@ test("staged rows are stored as columns, and a commit during the cut is not in i
   expect(copy.digest()).toBe(machine.digest());
 });
 
-test("cut, altered and invented columns are refused or another shard, never thrown on", () => {
+test("cut, altered and invented columns are refused or another shard, never thrown on", async () => {
   const check = ({ state }: ShardMachine): void => checkShard(state);
   const machine = smallShard();
   const rows = [{ startKey: utf8ToBytes(""), intendedNodeId: "b" }];
@@ -197,7 +197,7 @@ test("cut, altered and invented columns are refused or another shard, never thro
   apply(machine, { kind: "stageImport", importId: "i", keyspaceId: 2, part: 0, rows });
   expect(machine.state.imports.size).toBe(1);
   const bytes = snapshotOf(machine);
-  expectTotalRestore({ newMachine: () => new ShardMachine(GROUP), check, bytes });
+  await expectTotalRestore({ newMachine: () => new ShardMachine(GROUP), check, bytes });
 }, 60_000);
 
 const packed = (...values: number[]) => pack(Float64Array.from(values));
@@ -235,10 +235,10 @@ test.each<[string, Partial<RangeColumns>, Partial<RangeColumns>?]>([
   expect(machine.state.keyspaces.size).toBe(0);
 });
 
-test("packed numbers are all safe integers, with their least significant bytes first", () => {
+test("packed numbers are all safe integers, with their least significant bytes first", async () => {
   expect(packed(7, 7)).toEqual({ base: 7, planes: Uint8Array.of() });
   expect(packed(5 + 0x0102, 5)).toEqual({ base: 5, planes: Uint8Array.of(2, 0, 1, 0) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.maxSafeNat(), { minLength: 1 }), (values) => {
       expect(unpack(packed(...values), values.length)).toEqual(Float64Array.from(values));
     }),

@@ -191,8 +191,8 @@ test("changed lease terms and overlaps have records of their own", () => {
   expect(restored.nextDueMs()).toBe(100);
 });
 
-test("cut, altered and invented bytes are refused or the one form of a shard, never thrown on", () => {
-  expectTotalRestore(subjectOf(goldenSnapshot(GOLDEN, RECORDS)));
+test("cut, altered and invented bytes are refused or the one form of a shard, never thrown on", async () => {
+  await expectTotalRestore(subjectOf(goldenSnapshot(GOLDEN, RECORDS)));
 }, 60_000);
 
 test("a shard without a record, or with one twice or out of place, is refused or another", () => {

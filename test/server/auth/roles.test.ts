@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import { status } from "@grpc/grpc-js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { ROUTE_ROLES, serveSurface } from "../../../src/directory/admin/server.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";

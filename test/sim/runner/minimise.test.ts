@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { minimise, shrink } from "./minimise.ts";
@@ -13,7 +13,7 @@ const ITEMS = Array.from({ length: 20 }, (_, at) => at);
 
 test("of many causes exactly those are left that a failure needs", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.subarray(ITEMS), async (needed) => {
+    fc.property(fc.subarray(ITEMS), async (needed) => {
       const left = await shrink(ITEMS, async (part) => needed.every((one) => part.includes(one)));
       expect(left).toEqual(needed);
     }),
@@ -22,7 +22,7 @@ test("of many causes exactly those are left that a failure needs", async () => {
 
 test("however erratic a failure is, it stays, and no single cause can be spared", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.func(fc.integer({ min: 0, max: 5 })), async (dice) => {
+    fc.property(fc.func(fc.integer({ min: 0, max: 5 })), async (dice) => {
       const fails = (part: readonly number[]): boolean => part.length === 20 || dice(part) === 0;
       const left = await shrink(ITEMS, async (part) => fails(part));
       expect(fails(left)).toBe(true);

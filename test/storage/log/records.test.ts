@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogTimeMs, ReplicaId, ServerId, Term } from "../../../src/common/base/brands.ts";
 import { type Bytes, bytesToHex } from "../../../src/common/base/bytes.ts";
@@ -196,10 +196,10 @@ test("a whole entry of a kind that is not known is a newer version's, and no dam
   });
 });
 
-test.each(RECORDS)("any bytes with a right checksum are %s or a flaw", (_, value, decode) => {
+test.each(RECORDS)("any bytes with a right checksum are %s or a flaw", async (_, value, decode) => {
   const [version = 0] = value;
   const bodies = fc.uint8Array({ maxLength: value.length + 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, (body) => {
       expect(decode(resealed(Uint8Array.of(version, ...body, 0, 0, 0, 0)))).toHaveProperty("ok");
     }),

@@ -1,6 +1,6 @@
 /** Arbitrary calls about backups, restores and recovery. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Epoch, GroupId, ServerId } from "../../../src/common/base/brands.ts";
 import type { Span } from "../../../src/common/base/span.ts";
 import type * as api from "../../../src/common/wire/api.ts";

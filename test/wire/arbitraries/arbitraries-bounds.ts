@@ -1,6 +1,6 @@
 /** Arbitrary changes of ranges' bounds, made of the words that all services share. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Epoch, Revision } from "../../../src/common/base/brands.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 import type { Pair, Words } from "./words.ts";

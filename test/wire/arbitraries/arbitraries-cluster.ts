@@ -1,6 +1,6 @@
 /** Arbitrary states of a group, as a server tells them. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { GroupId, Revision, ServerId, Term } from "../../../src/common/base/brands.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 

@@ -1,6 +1,6 @@
 /** Arbitrary calls about the ownership history. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Epoch, Revision } from "../../../src/common/base/brands.ts";
 import type { Span } from "../../../src/common/base/span.ts";
 import type { Header, Owner } from "../../../src/common/wire/api.ts";

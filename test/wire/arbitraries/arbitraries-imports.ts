@@ -1,6 +1,6 @@
 /** Random parts of an import, with start keys that the wire accepts. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 

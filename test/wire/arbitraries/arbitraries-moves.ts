@@ -1,6 +1,6 @@
 /** Arbitrary requests and answers of the Moves service. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
 import type { Words } from "./words.ts";
 

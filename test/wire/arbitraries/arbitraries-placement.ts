@@ -1,6 +1,6 @@
 /** Arbitrary calls about placement and the life cycle of nodes and keyspaces. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Incarnation } from "../../../src/common/base/brands.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 import type { Pair, Words } from "./words.ts";

@@ -1,6 +1,6 @@
 /** Arbitrary requests and answers of the RPCs for problems and recent events. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Words } from "./words.ts";
 
 const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });

@@ -1,6 +1,6 @@
 /** Arbitrary calls about metadata shards. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
 import type { Span } from "../../../src/common/base/span.ts";
 import type { Header } from "../../../src/common/wire/api.ts";

@@ -1,6 +1,6 @@
 /** Arbitrary raft messages, all kinds, with numbers up to the largest safe integer. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type {
   GroupId,
   LogIndex,

@@ -117,8 +117,8 @@ test("a request above the limit is not repeated in its answer (law 33)", () => {
   });
 });
 
-test("any bytes get an answer", () => {
-  fc.assert(
+test("any bytes get an answer", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const answer = answers.deserialize(reflector.answer(Buffer.from(bytes)));
       expect(answer.messageResponse).toBeDefined();

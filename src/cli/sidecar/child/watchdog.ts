@@ -140,7 +140,7 @@ export class Watchdog {
 }
 
 function spawnWatchdog(mark: string, { perl, table }: Means): ChildProcess {
-  // Node 20 cannot run TypeScript, so the source also starts the built script.
+  // The script is passed as text, so the source also starts the built script.
   const folder = import.meta.url.endsWith(".ts") ? "../../../../dist/bundle" : ".";
   const file = fileURLToPath(new URL(`${folder}/watchdog-main.js`, import.meta.url));
   script ??= readFileSync(file, "utf8");

@@ -55,7 +55,6 @@ import { ServerListFile } from "./server-list-file.ts";
 import { watchWrongStarts } from "./wrong-starts.ts";
 import { systemClock, systemTimers, within } from "../transport/system.ts";
 import { productVersion } from "../config/version.ts";
-import { CompilePause } from "./usage/compile-pause.ts";
 
 /**
  * What moving leadership to others may take; it takes some round trips and writes. This and the two
@@ -354,9 +353,7 @@ class ServerProcess implements RunningServer {
 
   #startTicking(serving: Serving, health: HealthService): void {
     const timing = { tickMs: this.#config.raft.tickMs, clock: systemClock, timers: systemTimers };
-    const compiler = new CompilePause();
     const onTick = (plannedMs: number): void => {
-      compiler.tick(plannedMs);
       serving.tick(plannedMs);
       this.#schedule?.tick();
       health.refresh();

@@ -63,18 +63,18 @@ export class Connection implements DispatchHandler {
 
   /** If undici rejects the request, the user has had the error when this returns. */
   dispatch(request: OutgoingRequest, stream: Readable | undefined): void {
-    this.#dispatch ??= newClient(this.endpoint.origin, this.#owner.maxHeaderSize, (done) =>
+    this.#dispatch ??= newClient(this.endpoint.origin, this.#owner.maxHeaderSize, this, (done) =>
       this.#connectClient(done),
     );
-    this.#dispatch(request, stream, this);
+    this.#dispatch(request, stream);
   }
 
   onConnect(): void {
     this.user?.onConnect();
   }
 
-  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): boolean {
-    return this.user?.onHeaders(status, fields, resume, statusText) ?? true;
+  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): void {
+    this.user?.onHeaders(status, fields, resume, statusText);
   }
 
   onData(chunk: Buffer): boolean {

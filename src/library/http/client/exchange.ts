@@ -99,17 +99,13 @@ export class HttpExchange implements ConnectionUser {
     this.#handler.onSending(sink);
   }
 
-  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): boolean {
+  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): void {
     const head = toResponseHead(status, statusText, fields);
-    if (status < 200) {
-      this.#handler.onInterim?.(head);
-      return true;
-    }
+    if (status < 200) return this.#handler.onInterim?.(head);
     this.#restBytes = Number(head.headers["content-length"]);
     this.#onResponse(head, resume);
     // These have no body whatever length they state, but undici would report it as missing.
     if ((status === NOT_MODIFIED || status === NO_CONTENT) && this.#restBytes > 0) this.#end([]);
-    return true;
   }
 
   onData(chunk: Buffer): boolean {

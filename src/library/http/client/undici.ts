@@ -7,7 +7,7 @@ import { channel } from "node:diagnostics_channel";
 import { maxHeaderSize as processHeaderBytes } from "node:http";
 import { createRequire } from "node:module";
 import type { Duplex, Readable } from "node:stream";
-import type { Client } from "undici";
+import type { Client, Dispatcher } from "undici";
 import type { OutgoingRequest } from "./types.ts";
 
 export const RESPONSE_HEADER_BYTES_MAX: number = Math.max(64 * 1024, processHeaderBytes);
@@ -29,20 +29,16 @@ export const BODY_METHODS: ReadonlySet<string> = new Set([
 
 type Created = { request: { headers: string[] } };
 
-/** The handler of `dispatch` that gets the headers unparsed. */
+/** Gets a response with its headers unparsed. `onData` pauses it by returning false. */
 export interface DispatchHandler {
   onConnect(): void;
-  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): boolean;
+  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): void;
   onData(chunk: Buffer): boolean;
   onComplete(trailers: unknown): void;
   onError(error: Error): void;
 }
 
-export type Dispatch = (
-  request: OutgoingRequest,
-  stream: Readable | undefined,
-  handler: DispatchHandler,
-) => void;
+export type Dispatch = (request: OutgoingRequest, stream: Readable | undefined) => void;
 export type OnConnected = (error: Error | null, socket: Duplex | null) => void;
 
 let loaded: typeof Client | undefined;
@@ -51,12 +47,15 @@ let loaded: typeof Client | undefined;
 export function newClient(
   origin: string,
   maxHeaderSize: number,
+  receiver: DispatchHandler,
   connect: (done: OnConnected) => void,
 ): Dispatch {
+  const handler = toUndiciHandler(receiver);
   const client = new (loaded ??= loadClient())(origin, {
     connect: (_options, done) => connect(done as OnConnected),
     maxHeaderSize,
     pipelining: 1,
+    allowH2: false,
     // The callers decide how long a request may take, and the pool how long a connection may idle.
     headersTimeout: 0,
     bodyTimeout: 0,
@@ -64,7 +63,7 @@ export function newClient(
     keepAliveMaxTimeout: TIMER_MS_MAX,
     keepAliveTimeoutThreshold: 0,
   });
-  return ({ body, headers: given, method, path }, stream, handler) => {
+  return ({ body, headers: given, method, path }, stream) => {
     // undici adds this header itself to a stream without a length, and rejects it from a caller.
     const isChunked = given.at(-2) === "Transfer-Encoding" && given.at(-1) === "chunked";
     const headers = (isChunked ? given.slice(0, -2) : given) as string[];
@@ -83,6 +82,21 @@ export function newClient(
     } finally {
       REQUEST_CREATED.unsubscribe(onCreated);
     }
+  };
+}
+
+function toUndiciHandler(receiver: DispatchHandler): Dispatcher.DispatchHandler {
+  return {
+    onRequestStart: () => receiver.onConnect(),
+    onResponseStart: (controller, status, _headers, statusText = "") => {
+      const fields = controller.rawHeaders as Buffer[];
+      receiver.onHeaders(status, fields, () => controller.resume(), statusText);
+    },
+    onResponseData: (controller, chunk) => {
+      if (!receiver.onData(chunk)) controller.pause();
+    },
+    onResponseEnd: (controller) => receiver.onComplete(controller.rawTrailers),
+    onResponseError: (_controller, error) => receiver.onError(error),
   };
 }
 

@@ -4,7 +4,7 @@ import { Socket } from "node:net";
 import { posix } from "node:path";
 import { unescape } from "node:querystring";
 import express from "express";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import fastify from "fastify";
 import { expect, test } from "vitest";
 import { mayBeUnder } from "../../../../src/library/proxy/key/path.ts";
@@ -99,7 +99,7 @@ function expectAgreement(source: KeySource, url: string, keys: unknown[]): boole
 
 test("no service reads another key from a path, or reaches a private path unnoticed", async () => {
   let agreed = 0;
-  const property = fc.asyncProperty(paths, rewrites, async (url, steps) => {
+  const property = fc.property(paths, rewrites, async (url, steps) => {
     const rewritten = steps.reduce((path, step) => step(path), url.replace(/[?#].*/, ""));
     const keyIn = (path: string) => unescape(/^\/(?:t|%74)\/([^/]*)/i.exec(path)?.[1] ?? "");
     const keys = await keysOfServices(url, [rewritten, whatwgPath(url)].map(keyIn));
@@ -113,7 +113,7 @@ test("no service reads another key from a path, or reaches a private path unnoti
 
 test("no service reads another key from a query", async () => {
   let agreed = 0;
-  const property = fc.asyncProperty(queries, async (url) => {
+  const property = fc.property(queries, async (url) => {
     const keys = await keysOfServices(url, new URL(url, "http://host").searchParams.getAll("t"));
     if (expectAgreement({ query: "t" }, url, keys)) agreed++;
   });

@@ -1,6 +1,6 @@
 /** The heap of reminders: the earliest comes first, and stale ones do not pile up (law 9). */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   DueQueue,
@@ -40,7 +40,7 @@ class Subjects {
   }
 }
 
-test("whatever moves and is swept out, each thing is due exactly at its last deadline", () => {
+test("whatever moves and is swept out, each thing is due exactly at its last deadline", async () => {
   const run = (steps: readonly Step[]): void => {
     const subjects = new Subjects();
     let nowMs = 0;
@@ -55,7 +55,9 @@ test("whatever moves and is swept out, each thing is due exactly at its last dea
       expect(subjects.queue.nextMs(subjects.dueMsOf)).toBe(next);
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 100, maxLength: 400 }), run), { numRuns: 200 });
+  await fc.assert(fc.property(fc.array(step, { minLength: 100, maxLength: 400 }), run), {
+    numRuns: 200,
+  });
 });
 
 test("stale reminders are swept out behind live ones whose turn is far away", () => {

@@ -1,6 +1,6 @@
 /** Summaries of a span: they tile it, count its ranges exactly, and read a bounded sample. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
 import { type Span, WHOLE_SPAN } from "../../../../src/common/base/span.ts";
@@ -36,7 +36,7 @@ test("buckets tile the ranges that overlap any span, and sample at most 16 each"
     endKey: utf8ToBytes(end),
   });
   await fc.assert(
-    fc.asyncProperty(index, index, buckets, fc.boolean(), (a, b, count, isInside) => {
+    fc.property(index, index, buckets, fc.boolean(), (a, b, count, isInside) => {
       const [first, last] = [Math.min(a, b), Math.max(a, b)];
       const covered = spanOf(keyOf(first), keyOf(last + 1));
       const span = isInside ? spanOf(`${keyOf(first)}a`, `${keyOf(last)}b`) : covered;

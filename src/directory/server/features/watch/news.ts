@@ -103,5 +103,8 @@ export function closingNews<Frame>(
     [Symbol.asyncIterator]() {
       return this;
     },
+    async [Symbol.asyncDispose]() {
+      await this.return(undefined);
+    },
   };
 }

@@ -83,10 +83,10 @@ export function interceptStreams(
   http2: Http2Server,
   serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean,
 ): void {
-  const [listener] = http2.listeners("stream") as StreamListener[];
+  const [listener] = http2.listeners("stream") as unknown as StreamListener[];
   const inner = defined(listener, "grpc-js listens for streams");
   http2.removeAllListeners("stream");
-  http2.on("stream", (stream, headers) => {
+  http2.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     if (stream.headersSent || stream.closed || serve(stream, headers)) return;
     capTimeout(headers);
     inner(stream, headers);
