@@ -1,14 +1,14 @@
 /**
- * Call chains: which `serial` handlers are waiting for a routed call (decision 0100). Each call
- * that such a handler awaits has an id, which the calls below it carry too. A key's owner refuses a
- * call that carries the id of a call which the key's holder still awaits.
+ * Call chains: which holders of a key's turn are waiting for a call (decision 0100). Each call that
+ * such a handler awaits has an id, which the calls below it carry too. A key's owner refuses a call
+ * that carries the id of a call which the key's holder still awaits.
  *
- * A handler runs below a function with a known name, and a call looks for that name in V8's async
- * stack trace. Unlike AsyncLocalStorage, the trace leaves out a handler that has started the call
- * without awaiting it, and adds nothing to the cost of the process's other promises.
+ * AsyncLocalStorage says which handler has started a call, but not whether it awaits it. So a
+ * handler runs below a function with a known name, which a call looks for in its async stack trace.
  */
 
 import { randomUUID } from "node:crypto";
+import { HANDLER_FRAME, type RunningHandler } from "./running-handler.ts";
 
 /** A longer chain keeps its latest turns. */
 export const CHAIN_TURNS_MAX = 64;
@@ -17,20 +17,6 @@ const CHAIN = new RegExp(`^(?:[0-9a-f]{${ID_CHARS}};){1,${CHAIN_TURNS_MAX}}$`);
 const STACK_FRAMES_MAX = 200;
 /** An async function that returns a promise subscribes to it only in a later microtask. */
 const LINKING_MICROTASKS = 3;
-
-type Frame = <T>(handler: () => T | Promise<T>) => Promise<T>;
-
-interface RunningHandler {
-  /** The chain of its request. */
-  readonly chain: string;
-  /** The ids of the calls that it awaits now. undefined: it is not serial. */
-  readonly openCalls: Set<string> | undefined;
-}
-
-/** By the name of their frame. */
-const handlers = new Map<string | null, RunningHandler>();
-/** Names are reused, because they show in the stack traces by which applications group errors. */
-const freeFrames: Frame[] = [];
 
 /** An id ends in a separator, so a chain is its ids in a row. */
 function newCallId(): string {
@@ -41,55 +27,31 @@ export function isCallChain(text: unknown): boolean {
   return typeof text === "string" && CHAIN.test(text);
 }
 
-/** The routed calls that `handler` awaits will carry its chain. */
-export function runInChain<T>(running: RunningHandler, handler: () => T | Promise<T>): Promise<T> {
-  const frame = freeFrames.pop() ?? newFrame(`cadastreTurn${handlers.size}`);
-  handlers.set(frame.name, running);
-  return frame(handler);
+/** Whether the handler's calls need a chain, which costs each of them a stack trace. */
+export function isInChain({ chain, openCalls }: RunningHandler): boolean {
+  return chain !== "" || openCalls !== undefined;
 }
 
-export function isAnyChainRunning(): boolean {
-  return handlers.size > 0;
-}
-
-/** Gives `call` the chain of the handler that awaits the result, also through other promises. */
-export async function callInChain<T>(call: (chain: string | undefined) => Promise<T>): Promise<T> {
+/** Gives `call` the handler's chain if that awaits the result, also through other promises. */
+export async function callInChain<T>(
+  { chain, openCalls }: RunningHandler,
+  call: (chain: string | undefined) => Promise<T>,
+): Promise<T> {
   for (let count = 0; count < LINKING_MICROTASKS; count++) await Promise.resolve();
-  const handler = awaitingHandler();
-  if (handler?.openCalls === undefined) return await call(handler?.chain);
+  if (!callSites().some((site) => site.getFunctionName() === HANDLER_FRAME))
+    return await call(undefined);
+  if (openCalls === undefined) return await call(chain);
   const id = newCallId();
-  handler.openCalls.add(id);
+  openCalls.add(id);
   try {
-    return await call((handler.chain + id).slice(-CHAIN_TURNS_MAX * id.length));
+    return await call((chain + id).slice(-CHAIN_TURNS_MAX * id.length));
   } finally {
-    handler.openCalls.delete(id);
+    openCalls.delete(id);
   }
 }
 
 export function hasOpenCall(chain: string, openCalls: ReadonlySet<string>): boolean {
   return chain.split(";").some((id) => openCalls.has(`${id};`));
-}
-
-function awaitingHandler(): RunningHandler | undefined {
-  const sites = callSites();
-  for (const site of sites) {
-    const handler = handlers.get(site.getFunctionName());
-    // Another copy of this library uses the same names.
-    if (handler !== undefined && site.getFileName() === sites[0]?.getFileName()) return handler;
-  }
-  return undefined;
-}
-
-function newFrame(name: string): Frame {
-  const frame: Frame = async (handler) => {
-    try {
-      return await handler();
-    } finally {
-      handlers.delete(name);
-      freeFrames.push(frame);
-    }
-  };
-  return Object.defineProperty(frame, "name", { value: name });
 }
 
 /** Returns none if the process has frozen `Error`. */

@@ -1,8 +1,9 @@
 /**
- * What an operation id belongs to besides its key: a route and a caller (docs/reference/nodes.md).
+ * What an operation id belongs to besides its key: a route, a caller and a body
+ * (docs/reference/nodes.md).
  */
 
-import { hash } from "node:crypto";
+import { type Hash, hash } from "node:crypto";
 import { localRefusal } from "./client/errors.ts";
 import type { Refusal } from "../common/wire/api.ts";
 
@@ -14,10 +15,47 @@ export const NO_CREDENTIALS = "none";
 export const AGE_MARGIN_MS = 1_000;
 /** 132 bits in base64url. */
 const DIGEST_CHARS = 22;
+const DERIVED = "nested:";
+/** The forms of the ids that a route cache counts up, and that nested writes derive. */
+const GENERATED_ID = /^(?:client-[\da-f]{16}\/\d+|nested:[\w-]{22})$/;
 
-/** A short form of a route or of credentials, which is fit for a header and for storing. */
-export function digestOf(text: string): string {
-  return hash("sha256", text, "base64url").slice(0, DIGEST_CHARS);
+/** A short form of a route, credentials or a body, which is fit for a header and for storing. */
+export function digestOf(data: string | Uint8Array): string {
+  return hash("sha256", data, "base64url").slice(0, DIGEST_CHARS);
+}
+
+/** As `digestOf`, for data that has come in parts. */
+export function digestOfParts(sha256: Hash): string {
+  return sha256.digest("base64url").slice(0, DIGEST_CHARS);
+}
+
+export function derivedId(name: string): string {
+  return DERIVED + digestOf(name);
+}
+
+/**
+ * Whether the id stands for one body. The library never changes the body under an id of its own,
+ * and a handler that runs again may put a new timestamp into a nested write.
+ */
+export function isChosenId(id: string | undefined): boolean {
+  return id !== undefined && !GENERATED_ID.test(id);
+}
+
+/** A multipart body has a random boundary, so two of the same content differ. */
+export function isComparable(contentType: string | undefined): boolean {
+  return !/^multipart\//i.test(contentType ?? "");
+}
+
+/** A record of an earlier release has no digest, and nor has a body that cannot be compared. */
+export function isSameBody(first: string | undefined, again: string | undefined): boolean {
+  return first === undefined || again === undefined || first === again;
+}
+
+export function otherBody(): Refusal {
+  const message =
+    "this operation id was used with another body, and this request was not run; " +
+    "repeat the first body, or use a new id";
+  return localRefusal("EXPIRED_ID", message, { metadata: { cause: "body" } });
 }
 
 /**

@@ -34,6 +34,7 @@ const WORK = {
 const RUN = {
   readOnly: true,
   serial: true,
+  repeatable: true,
   scope: true,
   isPosition: true,
   timeoutMs: true,
@@ -45,6 +46,7 @@ const SHARDING = {
   deadlineMs: true,
   maxWaiting: true,
   maxReplayBytes: true,
+  repeatable: true,
   privatePath: true,
 } as const;
 
@@ -89,12 +91,14 @@ export const warnOfWorkOptions: OptionCheck = optionCheck<WorkOptions>("work", W
 
 export const warnOfHttpOptions: OptionCheck = optionCheck<HttpOptions>("a node's HTTP handler", {
   serial: true,
+  repeatable: true,
   maxBodyBytes: true,
 });
 
 export const warnOfGrpcOptions: OptionCheck = optionCheck<GrpcOptions<never, never>>("node.grpc", {
   readOnly: true,
   serial: true,
+  repeatable: true,
   forward: true,
 });
 

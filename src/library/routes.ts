@@ -8,10 +8,9 @@ import { type Key, keyToBytes } from "../common/base/key.ts";
 import { failed, type Result } from "../common/base/result.ts";
 import type { Span } from "../common/base/span.ts";
 import { knownOptions, warnOfIgnored } from "../common/base/text/unknown-options.ts";
-import { callInChain, isAnyChainRunning } from "./call-chain.ts";
+import { callInChain, isInChain } from "./call-chain.ts";
 import { callNode } from "./client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "./client/options/option-names.ts";
-import { noteUncertain } from "./client/routing/attempts/age.ts";
 import type { CachedRoute } from "./client/routing/map/packed-route.ts";
 import { RouteCache } from "./client/routing/route-cache.ts";
 import type {
@@ -27,6 +26,7 @@ import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts
 import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { hasTls, withoutScheme } from "./http/address.ts";
+import { isReadMethod } from "./http/answer.ts";
 import { sendRequest, type Transport } from "./http/fetch.ts";
 import {
   type FetchOptions,
@@ -53,6 +53,7 @@ import {
 import { OpenStreams } from "./http/streams/open-streams.ts";
 import { countRoutes } from "./observe/open-count.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
+import { OperationIds } from "./operation-ids.ts";
 import {
   type RoutedFetchOptions,
   type RoutedScanOptions,
@@ -63,6 +64,7 @@ import {
   warnOfScanOptions,
   warnOfSendOptions,
 } from "./routes-options.ts";
+import { RunningHandler } from "./running-handler.ts";
 
 const IGNORED_ID =
   "a routed HTTP request ignores the header cadastre-operation; pass the option operationId";
@@ -95,6 +97,7 @@ export class Routes {
   readonly #host: Host;
   readonly #maxResponseBytes: number;
   readonly #streams: OpenStreams;
+  readonly #ids: OperationIds;
   readonly #onClosed: () => void;
 
   constructor(
@@ -111,6 +114,7 @@ export class Routes {
     this.#streams = new OpenStreams(host.timers, (to, quietMs) =>
       RouteCache.isDeposed(cache, to, quietMs),
     );
+    this.#ids = new OperationIds(cache.keyspace, host.clock);
     this.#onClosed = countRoutes(host, cache.keyspace);
   }
 
@@ -190,7 +194,10 @@ export class Routes {
       const send: SendTo<RoutedResponse> = (to, control) =>
         sendRequest(transport, to, { ...given, headers: asked }, control);
       const position = positionOfStored(rest.startKey, isHashed);
-      const { value } = await this.#route(position, send, limits, { isPosition: true });
+      const { value } = await this.#route(position, send, limits, {
+        isPosition: true,
+        isRead: true,
+      });
       const [page, after] = pageOf(value, rest);
       rest = after;
       yield page;
@@ -263,9 +270,15 @@ export class Routes {
     if (options.operationId === undefined && headers["cadastre-operation"] !== undefined) {
       warnOfIgnored(IGNORED_ID, this.#host.log);
     }
+    const isRead = isReadMethod(request.method);
+    const facts = {
+      headerAgeMs: ageIn(headers),
+      isRead,
+      route: `${request.method} ${request.path}`,
+    };
     const send: SendTo<Value> = (to, control) =>
       sendRequest(transportOf(to, request), to, request, control);
-    return (await this.#route(key, send, options, { headerAgeMs: ageIn(headers) })).value;
+    return (await this.#route(key, send, options, facts)).value;
   }
 
   #transport<Value>(present: Presenter<Value>): Transport<Value> {
@@ -276,9 +289,9 @@ export class Routes {
     given: Key,
     send: SendTo<Value>,
     options: SendOptions,
-    { headerAgeMs = 0, isCallersSend = false, isPosition = false } = {},
+    { headerAgeMs = 0, isCallersSend = false, isPosition = false, isRead = false, route = "" } = {},
   ): Promise<Routed<Value>> {
-    const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: id } = options;
+    const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax } = options;
     const { maxStalenessMs = 0, ownerTakesTurn = !isCallersSend } = options;
     const { operationAgeMs: ageMs = headerAgeMs } = options;
     checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
@@ -294,27 +307,36 @@ export class Routes {
       if (claim.ok) return send({ claim: claim.value, ...to }, control);
       return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
     };
-    const operationId = typeof id === "string" ? { clientId: id, sequence: 0 } : id;
-    const { clock } = this.#host;
-    // Our own repeats must go on counting from the stated age.
-    if (operationId && ageMs > 0) noteUncertain(operationId, clock, clock.nowMs() - ageMs);
+    const parent = RunningHandler.current();
+    const isWrite = !isRead && maxStalenessMs === 0;
+    const naming = this.#ids.name(
+      options.operationId,
+      ageMs,
+      { key, route },
+      isWrite ? parent : undefined,
+    );
     const signal = options.signal ?? undefined;
     const limits = {
       attemptMs,
       deadlineMs,
       hopsMax,
-      operationId,
+      operationId: naming?.operationId,
+      isFirstTry: naming?.isFirstTry,
       signal,
       maxStalenessMs,
       ownerTakesTurn,
       isPosition,
     };
-    const start = (): Promise<Routed<Value>> =>
-      this.#observer.request(attempt, (observed) => this.#cache.withReplica(key, observed, limits));
-    if (!isAnyChainRunning()) return start();
+    const start = (): Promise<Routed<Value>> => {
+      const routed = this.#observer.request(attempt, (observed) =>
+        this.#cache.withReplica(key, observed, limits),
+      );
+      return naming === undefined ? routed : routed.catch(naming.onFailure);
+    };
+    if (parent === undefined || !isInChain(parent)) return start();
     // The caller may reuse its bytes as soon as we return.
     if (key === given) key = Buffer.from(key);
-    return callInChain((chain) => {
+    return callInChain(parent, (chain) => {
       callChain = chain;
       return start();
     });

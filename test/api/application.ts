@@ -48,12 +48,14 @@ export class Application extends World {
   }
 
   /** A routed write whose handler takes `ms`. Returns the nodes that ran it, and who answered. */
-  async call(key: string, ms: number) {
+  async call(key: string, ms: number, options = {}) {
     const [runs, startMs] = [[] as string[], this.clock.nowMs()];
     const send = async ({ claim, nodeId }: ForwardTarget): Promise<Result<string, Refusal>> => {
       await this.pass(1);
       const handler = async () => (runs.push(nodeId), await this.pass(ms), nodeId);
-      const answer = await this.nodes.get(nodeId)?.run(claim, handler, { forward: send });
+      const answer = await this.nodes
+        .get(nodeId)
+        ?.run(claim, handler, { forward: send, ...options });
       return answer ?? failed(refusal("TRANSIENT", "gone"));
     };
     const { value } = await this.#routes.withOwner(key, send, { deadlineMs: 60_000 });

@@ -154,7 +154,7 @@ test.each([{ operationAgeMs: 90_000 }, { headers: { "Cadastre-Age": "90000" } }]
       return {};
     });
     const routes = await world.cadastre.routes("kv");
-    await routes.fetch("apple", { method: "POST", operationId: "op", ...stated });
+    await routes.fetch("apple", { method: "PUT", operationId: "op", ...stated });
     expect(ages.map((ageMs) => Math.floor(ageMs / 10_000))).toEqual([9, 9]);
     await expect(routes.fetch("apple", { operationAgeMs: -1 })).rejects.toThrow("age is -1");
   },

@@ -12,9 +12,10 @@ import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
+import { isIdempotentMethod } from "../node/repeats.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
 import { type RequestPath, STRAY_WRITE } from "../node/request-path.ts";
-import { routeOf } from "../operation.ts";
+import { digestOf, isChosenId, isComparable, routeOf } from "../operation.ts";
 import { collectBody } from "./body.ts";
 import { isDenial, routedCaller } from "./caller.ts";
 import {
@@ -47,7 +48,7 @@ export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer> = (
 ) => Answer | Promise<Answer>;
 
 /** The options of `node.http` and `node.fastify`. */
-export interface HttpOptions extends Pick<RunOptions, "serial"> {
+export interface HttpOptions extends Pick<RunOptions, "serial" | "repeatable"> {
   /** A larger request body gets status 413. Default: 1 MiB. */
   readonly maxBodyBytes?: number | undefined;
 }
@@ -80,11 +81,16 @@ export function isReadMethod(method: string | undefined): boolean {
   return method === "GET" || method === "HEAD";
 }
 
+/** Whether a repeat of the request must have the same body. */
+export function isBoundToBody({ headers, method }: HttpRequest, id: string | undefined): boolean {
+  return !isReadMethod(method) && isChosenId(id) && isComparable(headers["content-type"]);
+}
+
 /** The returned function never rejects. */
 export function httpResponder<Request extends ServedRequest>(
   { forward, measures, path, warn }: HttpNode,
   handler: HttpHandler<Request, HttpResult>,
-  { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
+  { maxBodyBytes = BODY_BYTES_MAX, repeatable, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
   checkLimits({ maxBodyBytes });
   const tooLarge = `the body exceeds ${maxBodyBytes} bytes; send less or raise maxBodyBytes`;
@@ -128,6 +134,8 @@ export function httpResponder<Request extends ServedRequest>(
         isDenial: ({ status }) => isDenial(status),
         arrivedAtMs,
         serial,
+        repeatable: repeatable === true || isIdempotentMethod(method),
+        bodyDigest: isBoundToBody(request, claim.value.operationId) ? digestOf(body) : undefined,
         timeoutMs,
         isAbandoned,
         replay: receiptToResponse,

@@ -131,6 +131,7 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
     this.#transport = transport;
     this.#control = control;
     this.#report = report;
+    if (control !== undefined) control.isUnsent = true;
   }
 
   get isStreaming(): boolean {
@@ -158,6 +159,7 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
 
   onSending(): void {
     this.#isSent = true;
+    if (this.#control !== undefined) this.#control.isUnsent = false;
   }
 
   onResponse(head: ResponseHead): void {

@@ -7,7 +7,8 @@ import { checkLimits } from "../errors.ts";
 import { nextHeaders } from "../http/scan.ts";
 import { lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
 import type { RequestContext } from "../node/request.ts";
-import type { Writer } from "../node/writer.ts";
+import { type Writer, WRITERS } from "../node/writer.ts";
+import { RunningHandler } from "../running-handler.ts";
 import { compareBytes } from "../../common/base/bytes.ts";
 import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
 import type { EpochMemory } from "../fence/index.ts";
@@ -30,6 +31,7 @@ import {
   toBytes,
   writersOf,
 } from "./requests.ts";
+import { Turns } from "./turns.ts";
 
 const LOG_BYTES = 32 * 1024 * 1024;
 const RETENTION_MS = 300_000;
@@ -121,6 +123,9 @@ export class LevelStore extends LevelMover {
   readonly #commits: GroupCommit;
   /** Receipt ids of operations that wrote twice. A third write must not pass for a first one. */
   readonly #voided = new Set<string>();
+  readonly #turns = new Turns();
+  /** The last write to each row that is queued or being synced. */
+  readonly #writing = new Map<string, Promise<void>>();
 
   constructor(
     database: Database,
@@ -135,13 +140,22 @@ export class LevelStore extends LevelMover {
   }
 
   /**
-   * The value of the request's key, or undefined.
+   * The value of the request's key, or undefined. In a request that may write, no other write to
+   * the request's keys comes between this read and its own write.
    *
    * @example
    * const text = (await store.get(context))?.toString();
    */
   async get(context: RequestContext): Promise<Buffer | undefined> {
-    const stored = await this.#database.get(nameOf(context));
+    const name = nameOf(context);
+    const writer = WRITERS.get(context.fenceToken);
+    if (writer?.handler?.hasEnded === false) {
+      await this.#turns.take(writer, name, () => writer.contexts.map(nameOf));
+      await this.#writing.get(name)?.catch(() => {});
+      // A write that has failed may still turn up when the database reopens.
+      await this.#database.recover();
+    }
+    const stored = await this.#database.get(name);
     return stored && fromStored(stored);
   }
 
@@ -205,9 +219,8 @@ export class LevelStore extends LevelMover {
   }
 
   /**
-   * Reads and writes the request's key with no other write in between, which `get` and then `put`
-   * do not ensure. `modify` must be synchronous. It can throw to write nothing, or return the value
-   * undefined to delete.
+   * As `get` and then `put`, but the updates of one key can share a sync. `modify` must be
+   * synchronous. It can throw to write nothing, or return the value undefined to delete.
    *
    * @example
    * node.http((context) =>
@@ -279,11 +292,28 @@ export class LevelStore extends LevelMover {
     return this.#submit({ namespace, keys, writers }, { names, addTo });
   }
 
-  /** The lease and the bounds may change while a job is queued, so they are checked in its turn. */
   #submit(write: Write, job: Job): Promise<void> {
+    const { names } = job;
+    const queue = (): Promise<void> => {
+      const written = this.#commit(write, job);
+      const forget = (): void => {
+        for (const name of names)
+          if (this.#writing.get(name) === written) this.#writing.delete(name);
+      };
+      for (const name of names) this.#writing.set(name, written);
+      written.then(forget, forget);
+      return written;
+    };
+    if (this.#turns.isEmpty) return queue();
+    // A change without a receipt does not name its request, which may have the turn itself.
+    return this.#turns.write(write.writers[0] ?? RunningHandler.current()?.writer, names, queue);
+  }
+
+  /** The lease and the bounds may change while a job is queued, so they are checked afterwards. */
+  #commit(write: Write, job: Job): Promise<void> {
     const fence = WRITE_FENCES.get(this);
     const preparation = fence?.preparation(write);
-    if (preparation !== undefined) return preparation.then(() => this.#submit(write, job));
+    if (preparation !== undefined) return preparation.then(() => this.#commit(write, job));
     const addTo = (batch: Batch): void => {
       if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
       fence?.admit(write, batch.ended);

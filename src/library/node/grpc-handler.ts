@@ -9,9 +9,11 @@ import type {
   requestCallback,
   ServerUnaryCall,
 } from "@grpc/grpc-js";
+import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { patienceOf } from "../fence/grpc/unary.ts";
 import { refusalToStatus } from "../../common/wire/status-details.ts";
 import { headersToClaim } from "../claim.ts";
+import { digestOf, isChosenId } from "../operation.ts";
 import { callTarget, type GrpcTarget } from "../routes.ts";
 import type { Forward, RequestContext, RunOptions } from "./request.ts";
 import type { RequestPath } from "./request-path.ts";
@@ -22,7 +24,10 @@ export type GrpcHandler<Request, Answer> = (
 ) => Answer | Promise<Answer>;
 
 /** The options of `node.grpc`. */
-export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly" | "serial"> {
+export interface GrpcOptions<Request, Answer> extends Pick<
+  RunOptions,
+  "readOnly" | "serial" | "repeatable"
+> {
   /** Calls the same method at the new owner after a move, as for `routes.grpc`. */
   readonly forward?:
     | ((to: GrpcTarget, request: Request, done: requestCallback<Answer>) => ClientUnaryCall)
@@ -32,7 +37,7 @@ export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly
 export function grpcHandler<Request, Answer>(
   path: RequestPath,
   handler: GrpcHandler<Request, Answer>,
-  { forward: start, readOnly, serial }: GrpcOptions<Request, Answer>,
+  { forward: start, readOnly, repeatable, serial }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
     const headers = call.metadata.getMap();
@@ -46,10 +51,13 @@ export function grpcHandler<Request, Answer>(
             { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
             (target, done) => start(target, call.request, done),
           ));
+      const isBound = readOnly !== true && isChosenId(claim.value.operationId);
       const options = {
         scope: call.getPath(),
         readOnly,
         serial,
+        repeatable,
+        bodyDigest: isBound ? digestOf(JSON.stringify(call.request ?? null, canonical)) : undefined,
         forward,
         arrivedAtMs,
         ...patienceOf(call),
@@ -61,4 +69,14 @@ export function grpcHandler<Request, Answer>(
       else reply(refusalToStatus(result.error));
     });
   };
+}
+
+/** grpc-js keeps only the decoded message, and two encodings of one map may differ in order. */
+function canonical(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const original = this[name];
+  if (original instanceof Uint8Array) return digestOf(original);
+  if (typeof value === "bigint") return String(value);
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  const entries: [unknown, unknown][] = value instanceof Map ? [...value] : Object.entries(value);
+  return Object.fromEntries(entries.toSorted(([a], [b]) => compareStrings(String(a), String(b))));
 }

@@ -314,7 +314,7 @@ function lineNameOf({ key, keyspace }: RequestContext): string {
   return `${keyspace}/${key}`;
 }
 
-function describeKey({ keyBytes, keyspace }: RequestContext): string {
+export function describeKey({ keyBytes, keyspace }: RequestContext): string {
   const rest = keyBytes.length > KEY_BYTES_SHOWN ? "..." : "";
   return `key "${keyToText(keyBytes.subarray(0, KEY_BYTES_SHOWN))}${rest}" in ${keyspace}`;
 }

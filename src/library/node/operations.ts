@@ -17,6 +17,7 @@ import { STILL_RUNNING } from "../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { hasSameCredentials, isSameCaller, otherCaller } from "../operation.ts";
 import { isWaiting, type Line, resumeAll } from "./node-queue.ts";
+import { noReceipt } from "./repeats.ts";
 
 /** What an entry costs beside its name and result, roughly. */
 const ENTRY_BYTES = 256;
@@ -51,6 +52,7 @@ export class HandlerOperation {
   readonly name: string;
   readonly epoch: Epoch;
   readonly caller: string | undefined;
+  bodyDigest: string | undefined;
   /** The attempts that are waiting for `outcome`. */
   readonly forOutcome: Line = [];
   /** The attempts whose client has not heard the result, until a later one delivers it. */
@@ -92,7 +94,15 @@ export interface ProxiedOperation extends Omit<Attempt, "epoch"> {
   handler?: "running" | "ended";
   /** The service has had a write of `routes.fetch`. */
   isSpent?: boolean;
+  /** The service has had a write that it must not get again. */
+  isFinal?: boolean;
   endedAtMs: number;
+}
+
+interface ProxiedTerms {
+  readonly isFromRoutes: boolean;
+  /** The method is idempotent, or the service is declared repeatable. */
+  readonly mayRepeat: boolean;
 }
 
 export interface ReplicaOperation extends Pick<Attempt, "name"> {
@@ -201,11 +211,10 @@ export class Operations {
    */
   beginProxied(
     { caller, name }: Omit<Attempt, "epoch">,
-    isFromRoutes: boolean,
+    terms: ProxiedTerms,
   ): Result<ProxiedOperation, Refusal> {
     const earlier = this.#running.get(name) ?? this.#proxiedWrites.get(name);
-    const refusal =
-      earlier && "endedAtMs" in earlier && this.#objection(earlier, caller, isFromRoutes);
+    const refusal = earlier && "endedAtMs" in earlier && this.#objection(earlier, caller, terms);
     if (refusal) return failed(refusal);
     const operation = { name, caller, endedAtMs: Infinity };
     this.add(operation);
@@ -223,7 +232,7 @@ export class Operations {
   #objection(
     earlier: ProxiedOperation,
     caller: string | undefined,
-    isFromRoutes: boolean,
+    { isFromRoutes, mayRepeat }: ProxiedTerms,
   ): Refusal | undefined {
     const agoMs = this.#clock.nowMs() - earlier.endedAtMs;
     if (agoMs >= CALLER_KEPT_MS) return undefined;
@@ -232,9 +241,10 @@ export class Operations {
       const message = "the service has had this operation, and a proxy keeps no responses";
       return localRefusal("EXPIRED_ID", message);
     }
+    if (earlier.isFinal === true) return noReceipt();
     if (agoMs >= (earlier.handler === "running" ? UNATTENDED_MS : 0)) return undefined;
     if (isFromRoutes) return localRefusal("UNCERTAIN", RUNNING_MESSAGE);
-    if (earlier.handler === "ended") return undefined;
+    if (earlier.handler === "ended" && mayRepeat) return undefined;
     // The proxy that took the request sends it again, as it does while a range is handed over.
     const details = { metadata: { cause: STILL_RUNNING }, retryAfterMs: STILL_RUNNING_RETRY_MS };
     return localRefusal("TRANSIENT", RUNNING_MESSAGE, details);

@@ -13,23 +13,22 @@
 
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
-import type { Clock } from "../client/ports.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import { isHashed } from "../../common/keys/position.ts";
 import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { runInChain } from "../call-chain.ts";
 import { type CheckedClaim, foreignClaim } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
-import { isSameCaller, otherCaller } from "../operation.ts";
+import { isSameBody, isSameCaller, otherBody, otherCaller } from "../operation.ts";
+import { RunningHandler } from "../running-handler.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
 import { keyOf, operationOf } from "./arrival-names.ts";
-import { type Delivery, OwnerDelivery, replicaDelivery } from "./delivery/delivery.ts";
+import { type Delivery, OwnerDelivery, replicaDelivery, takeStream } from "./delivery/delivery.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
-import { runWithReceipt } from "./moving/receipts.ts";
+import { refuseParted, refusePartedRepeat, runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
 import { type Caller, isWaiting, type NodeQueue, resumeAll } from "./node-queue.ts";
 import {
@@ -38,6 +37,7 @@ import {
   RUNNING_MESSAGE,
   spentRefusal,
 } from "./operations.ts";
+import { afterNestedWrite, noReceipt, vouchForRepeats } from "./repeats.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
@@ -56,6 +56,10 @@ type Handler<T> = (contexts: Some<RequestContext>, delivery: Delivery) => T | Pr
 export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Origin {
   /** The caller has asked for a stream, which the handler may open. */
   readonly wantsStream?: boolean | undefined;
+  /** Set for a write whose id stands for one body. */
+  readonly bodyDigest?: string | undefined;
+  /** The handler that has started this request with `node.run` or `node.runAll`. */
+  readonly parent?: RunningHandler | undefined;
   /** Whether a result turns the caller's credentials down. */
   readonly isDenial?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
@@ -181,7 +185,9 @@ export class RequestPath {
       const aged = { ...claim, operationAgeMs: this.#admitter.ageOf(claim, options) };
       return moving.ranges.forward(aged, key, admitted.error, options.forward);
     }
-    return await this.#runOnce(admitted.value, handler, options, claim);
+    const result = await this.#runOnce(admitted.value, handler, options, claim);
+    if (result.ok || claim.operationAgeMs || this.#mayRepeat(claim, options)) return result;
+    return vouchForRepeats(result);
   }
 
   /**
@@ -215,21 +221,19 @@ export class RequestPath {
 
   async #work<T>(
     request: RunningRequest,
-    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    handler: () => T | Promise<T>,
     { replay = (result) => result as T, serial }: HandlerOptions<T>,
     keeping: Keeping,
-    callChain: string,
+    running: RunningHandler,
   ): Promise<T> {
     const { moving, queue } = this.#parts;
     const { contexts, isParted, name } = request;
-    const run = (openCalls?: Set<string>): T | Promise<T> => {
-      const chained: typeof handler =
-        callChain === "" && openCalls === undefined
-          ? handler
-          : (all) => runInChain({ chain: callChain, openCalls }, () => handler(all));
-      const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [chained, replay];
-      if (moving === undefined) return first(contexts);
+    const run = (openCalls?: Set<string>): Promise<T> => {
+      running.openCalls = openCalls;
+      const first = isParted ? refuseParted : (): Promise<T> => running.run(handler);
+      if (moving === undefined) return first();
       const operation = keeping === "all" ? name : undefined;
+      const repeat = isParted ? refusePartedRepeat : replay;
       return runWithReceipt(moving.mover, operation, contexts, first, repeat);
     };
     try {
@@ -238,7 +242,7 @@ export class RequestPath {
     } catch (error) {
       // A handler that was aborted, or whose resources were closed under it, has not failed for
       // good.
-      if (!request.isInterrupted) throw error;
+      if (!request.isInterrupted) throw running.writeCount > 0 ? afterNestedWrite(error) : error;
       const isExpected = error instanceof Rejection || toError(error).name === "AbortError";
       if (!isExpected) this.#parts.warn(error);
     }
@@ -249,18 +253,25 @@ export class RequestPath {
     request: RunningRequest,
     handler: Handler<T>,
     options: HandlerOptions<T>,
-    { callChain = "", operationId }: CheckedClaim,
+    claim: CheckedClaim,
   ): Promise<Result<T, Refusal>> {
     const { host, operations } = this.#parts;
-    const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
-    const hasId = operationId !== undefined;
+    const { bodyDigest, isAbandoned, parent, readOnly, timeoutMs = Infinity } = options;
+    const { contexts } = request;
+    const hasId = claim.operationId !== undefined;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
     const work = (started: HandlerOperation): Promise<T> => {
       const delivery = new OwnerDelivery(this.#parts, request, started, options);
-      return this.#work(request, (all) => handler(all, delivery), options, keeping, callChain);
+      const isWanted = (): boolean => started.isAwaited(host.clock.nowMs());
+      const setting = { timers: host.timers, chain: claim.callChain ?? "", parent, isWanted };
+      request.handler = new RunningHandler(request, setting);
+      started.bodyDigest = bodyDigest;
+      if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
+      const run = (): T | Promise<T> => handler(contexts, delivery);
+      return this.#work(request, run, options, keeping, request.handler);
     };
     const known = operations.find(request);
-    const refusal = this.#objection(request, known, options, callChain);
+    const refusal = this.#objection(request, known, options, claim);
     if (refusal !== undefined) {
       request.finish();
       return failed(refusal);
@@ -293,16 +304,31 @@ export class RequestPath {
   #objection(
     request: RunningRequest,
     known: HandlerOperation | undefined,
-    { serial, wantsStream }: Pick<HandlerOptions<never>, "serial" | "wantsStream">,
-    callChain: string,
+    options: Omit<HandlerOptions<never>, "forward" | "replay" | "isDenial">,
+    claim: CheckedClaim,
   ): Refusal | undefined {
     const { queue } = this.#parts;
+    const { bodyDigest, serial, wantsStream } = options;
+    const { callChain = "", operationAgeMs } = claim;
     if (!isSameCaller(known?.caller, request.caller)) return otherCaller();
+    if (!isSameBody(known?.bodyDigest, bodyDigest)) return otherBody();
+    if (operationAgeMs && !known && !this.#mayRepeat(claim, options)) return noReceipt();
     // A repeat of an operation that has ended needs no turn.
     if (known?.outcome !== undefined) return known.isSpent ? spentRefusal() : undefined;
     const mayCycle = serial === true && callChain !== "";
     const cycle = mayCycle ? queue.cycleOf(request, callChain) : undefined;
     return cycle ?? (wantsStream === true && !known ? queue.streamRefusal() : undefined);
+  }
+
+  /** Whether the handler may run for an operation that may have run before (repeats.ts). */
+  #mayRepeat(
+    { keyspace, operationId }: CheckedClaim,
+    { readOnly, repeatable }: Pick<RunOptions, "readOnly" | "repeatable">,
+  ): boolean {
+    if (readOnly === true || repeatable === true) return true;
+    const { keyspaces, moving } = this.#parts;
+    const hasReceipts = operationId !== undefined && moving?.mover.handlers.hasReceipts === true;
+    return hasReceipts && keyspaces.get(keyspace)?.dataKind === "local";
   }
 
   /** If the range left before the client's next attempt, the new owner would run it again. */
@@ -359,28 +385,6 @@ export class RequestPath {
     const message = "an attempt under an earlier epoch was still running; repeat the operation";
     return failed(localRefusal("UNCERTAIN", message));
   }
-}
-
-/** A stream goes to the first attempt whose caller still waits. False: this one gets no result. */
-function takeStream({ isSpent, stream }: HandlerOperation, caller: Caller, clock: Clock): boolean {
-  if (stream === undefined) return !isSpent;
-  if (!isWaiting(caller, clock.nowMs())) return false;
-  stream.take();
-  return true;
-}
-
-function refuseParted(): never {
-  const message =
-    "the keys lie in several ranges with replicas, and a failover could keep part of the " +
-    "write; write each range separately, or merge them";
-  throw new Rejection("INVALID", message);
-}
-
-/** The receipt lies in one of the ranges, and cannot vouch for the others. */
-function refusePartedRepeat(): never {
-  const message =
-    "an earlier attempt wrote before a split came between the keys; read the data to check it";
-  throw new Rejection("EXPIRED_ID", message);
 }
 
 function mayBeOfStore(thrown: unknown): boolean {

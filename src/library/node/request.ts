@@ -38,6 +38,8 @@ export interface RequestContext {
   readonly route?: string | undefined;
   /** A digest of an HTTP request's credentials, to store beside its result. It proves nothing. */
   readonly caller?: string | undefined;
+  /** A digest of the body, if the caller chose the operation id. Refuse a repeat with another. */
+  readonly bodyDigest?: string | undefined;
   /** For a repeat, the time since the first attempt that may have run. It grows as you work. */
   readonly operationAgeMs?: number | undefined;
   /** The request was declared read-only, so no write of it would be replicated in time. */
@@ -60,6 +62,11 @@ export interface RunOptions<Value = never> {
   readonly readOnly?: boolean | undefined;
   /** Runs one request at a time per key, among all handlers that set it. Default: false. */
   readonly serial?: boolean | undefined;
+  /**
+   * The handler may run again for an operation that may have run, because it records operation ids
+   * or is idempotent. Default: only reads, PUT, DELETE and writes to a store with receipts do.
+   */
+  readonly repeatable?: boolean | undefined;
   /** Names the method. Operations in different scopes never share a result. */
   readonly scope?: string | undefined;
   /** The client has hashed the key: it is a position, or begins with one. Default: false. */

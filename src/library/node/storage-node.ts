@@ -45,6 +45,7 @@ import type {
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { misplacedRangeWarner } from "./misplaced-ranges.ts";
+import { asNestedRun } from "./nested-run.ts";
 import type { RestartTurns } from "./life/restart-turns.ts";
 import type { ServiceFaults } from "./life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
@@ -266,11 +267,14 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     warnOfRunOptions(options, this.#parts.host.log);
-    return this.#path.enter({ claim: request }, options, async (arrivedAtMs) => {
-      const claim = checkClaim(request);
-      if (!claim.ok) return claim;
-      return this.#path.run(claim.value, (one) => handler(one), { arrivedAtMs, ...options });
-    });
+    return asNestedRun([request], options, ([given = request], parent) =>
+      this.#path.enter({ claim: given }, options, async (arrivedAtMs) => {
+        const claim = checkClaim(given);
+        if (!claim.ok) return claim;
+        const terms = { arrivedAtMs, parent, ...options };
+        return this.#path.run(claim.value, (one) => handler(one), terms);
+      }),
+    );
   }
 
   /**
@@ -284,13 +288,16 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     given: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     warnOfRunAllOptions(given, this.#parts.host.log);
-    const { isAbandoned, isPosition, readOnly, scope, serial, timeoutMs } = given;
-    const options = { isPosition, readOnly, scope, serial, timeoutMs, isAbandoned };
-    return this.#path.enter({ claim: requests[0] }, options, async (arrivedAtMs) => {
-      const claims = checkClaims(requests);
-      if (!claims.ok) return claims;
-      return this.#path.runAll(claims.value, (all) => handler(all), { arrivedAtMs, ...options });
-    });
+    const { isAbandoned, isPosition, readOnly, repeatable, scope, serial, timeoutMs } = given;
+    const options = { isPosition, readOnly, repeatable, scope, serial, timeoutMs, isAbandoned };
+    return asNestedRun(requests, options, (nested, parent) =>
+      this.#path.enter({ claim: nested[0] }, options, async (arrivedAtMs) => {
+        const claims = checkClaims(nested);
+        if (!claims.ok) return claims;
+        const terms = { arrivedAtMs, parent, ...options };
+        return this.#path.runAll(claims.value, (all) => handler(all), terms);
+      }),
+    );
   }
 
   /**

@@ -104,7 +104,13 @@ export function transient(cause: unknown): Rejection {
   return rejection("TRANSIENT", message, cause);
 }
 
-function expiredId(why: "credentials" | "age", cause: unknown): Rejection {
+/** An earlier attempt has been applied, so this failure must not say that nothing was. */
+export function unreadResult(cause: unknown): Rejection {
+  const message = `the stored result could not be read (${textOf(cause)}); repeat the operation`;
+  return rejection("UNCERTAIN", message, cause);
+}
+
+export function expiredId(why: "credentials" | "age" | "body", cause: unknown): Rejection {
   const error = new Rejection("EXPIRED_ID", textOf(cause), { metadata: { cause: why } });
   const headers = { "cadastre-outcome": "unknown", "cadastre-reason": "EXPIRED_ID" };
   return Object.assign(error, { cause, statusCode: 409, headers });

@@ -2,6 +2,7 @@
  * What a fenced transaction is given, and its translation into the arguments of the SQL routines.
  */
 
+import { hash } from "node:crypto";
 import { keyToHeader } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { RequestContext } from "../node/request.ts";
@@ -50,6 +51,8 @@ export interface Plan {
   readonly token: string;
   /** For a repeat, when its first attempt was sent, on the clock of `performance.now`. */
   readonly firstSentAtMs: number | undefined;
+  /** Set if the operation id stands for one body: the row that has its digest, and that digest. */
+  readonly body: { readonly rowId: Buffer; readonly digest: string } | undefined;
   readonly begin: string;
   readonly scope: string;
   readonly readOnly: boolean;
@@ -119,6 +122,7 @@ export function planOf(
     }),
     token: digestOf(JSON.stringify(token)),
     firstSentAtMs: operationAgeMs === undefined ? undefined : performance.now() - operationAgeMs,
+    body: readOnly ? undefined : bodyOf(origin, options.scope || route),
     begin: isolation === undefined ? "BEGIN" : `BEGIN ISOLATION LEVEL ${isolation}`,
     scope: options.scope ?? "",
     readOnly,
@@ -127,6 +131,16 @@ export function planOf(
     graceMs: options.graceMs ?? defaults.graceMs ?? 1_000,
     retentionMs: options.retentionMs ?? defaults.retentionMs ?? 86_400_000,
   };
+}
+
+/** The digest has a row of its own, so that the routines and their results stay as they are. */
+function bodyOf(
+  { bodyDigest: digest, epochFloor, key, keyspace, operationId }: Partial<RequestContext>,
+  scopeOrRoute: string | undefined,
+): Plan["body"] {
+  if (digest === undefined) return undefined;
+  const name = JSON.stringify(["body", keyspace, epochFloor, key, operationId, scopeOrRoute]);
+  return { rowId: hash("sha256", name, "buffer"), digest };
 }
 
 function tokenHeaders({ fenceToken }: FencedContext): Record<string, unknown> {

@@ -3,21 +3,32 @@
  * three round trips. COMMIT travels alone, so that any earlier failure has a certain outcome.
  */
 
+import { isSameBody, otherBody } from "../operation.ts";
 import { type PostgresClient, queryAll } from "./connection.ts";
 import {
   codeOf,
+  expiredId,
   explainCommit,
+  isConflict,
   QUERY_CANCELED,
   throwOwnError,
   throwSetupError,
   transient,
+  unreadResult,
 } from "./failures.ts";
 import type { InstalledSchema } from "./installation.ts";
 import { lend } from "./lent-client.ts";
 import type { Plan } from "./options.ts";
 import { resultToText, textToResult } from "./results.ts";
 import { EVICTION_MS } from "./sql/epochs.ts";
-import { claimOnOldSchema, FINISH_ON_OLD_SCHEMA, SWEEP, SWEEP_CHANCE } from "./sql/operations.ts";
+import {
+  claimOnOldSchema,
+  FINISH_ON_OLD_SCHEMA,
+  KEEP_BODY,
+  READ_BODY,
+  SWEEP,
+  SWEEP_CHANCE,
+} from "./sql/operations.ts";
 import { literal } from "./sql/text.ts";
 
 const RAISED_TOKENS_MAX = 100_000;
@@ -34,7 +45,9 @@ export async function runTransaction<Client extends PostgresClient, T>(
     schema.raised.delete(plan.token);
     return throwSetupError(error);
   });
+  const { body } = plan;
   if (typeof stored === "string") {
+    if (body !== undefined) await checkBody(client, body);
     // The operation has been applied, so a connection that breaks now must not say otherwise.
     await commit(client);
     return textToResult(stored) as T;
@@ -44,8 +57,18 @@ export async function runTransaction<Client extends PostgresClient, T>(
   const finish = schema.version === 1 && plan.isDeduplicated ? FINISH_ON_OLD_SCHEMA : FINISH;
   // This fails if the work has swallowed an error, whereas COMMIT would roll back without one.
   await client.query(finish, [text, plan.retentionMs]).catch(throwOwnError);
+  if (body !== undefined)
+    await client.query(KEEP_BODY, [body.rowId, body.digest, plan.retentionMs]).catch(throwOwnError);
   await commit(client);
   return plan.isDeduplicated ? (textToResult(text) as T) : result;
+}
+
+async function checkBody(client: PostgresClient, body: NonNullable<Plan["body"]>): Promise<void> {
+  const { rows } = await client.query(READ_BODY, [body.rowId]).catch((error: unknown) => {
+    throw isConflict(error) ? error : unreadResult(error);
+  });
+  if (!isSameBody(rows[0]?.["result"] as string | undefined, body.digest))
+    throw expiredId("body", new Error(otherBody().message));
 }
 
 async function enter(

@@ -103,7 +103,8 @@ export class Dispatcher {
       if ((this.waiting.get(ownerId) ?? 0) >= maxWaiting) {
         return localRefusal("OVERLOADED", `${maxWaiting} requests are waiting for the key's owner`);
       }
-      if (call.mayHaveRun || operationAgeMs > 0) noteUncertain(id, clock, firstSentMs);
+      if (call.mayHaveRun || call.hasMetEarlier || operationAgeMs > 0)
+        noteUncertain(id, clock, firstSentMs);
       const endMs = clock.nowMs() + restMs;
       let accepted: Accepted | undefined;
       this.#count(ownerId, 1);
@@ -136,15 +137,24 @@ export class Dispatcher {
   }
 
   async #findOwner(
-    { call, key }: Errand,
+    { call, key, operationAgeMs }: Errand,
     operationId: OperationId,
     endMs: number,
   ): Promise<Accepted | undefined> {
     const deadlineMs = Math.max(1, Math.floor(endMs - this.#host.clock.nowMs()));
     const limits = { attemptMs: ATTEMPT_MS, deadlineMs, operationId, signal: call.signal };
-    return (
-      await this.#routes?.withOwner(key, (to, control) => this.#attempt(call, to, control), limits)
-    )?.value;
+    // The route cache counts every attempt that it abandons as uncertain. The call knows better.
+    const isFirstRun = (): boolean =>
+      !call.isIdempotent && !call.mayHaveRun && !call.hasMetEarlier && operationAgeMs === 0;
+    const send = (
+      to: Target,
+      control?: AttemptControl,
+    ): Promise<Result<Accepted, Refusal | Signal>> => {
+      const isWrongAge = to.claim.operationAgeMs !== undefined && isFirstRun();
+      const exact = isWrongAge ? { ...to, claim: { ...to.claim, operationAgeMs: undefined } } : to;
+      return this.#attempt(call, exact, control);
+    };
+    return (await this.#routes?.withOwner(key, send, limits))?.value;
   }
 
   #attempt(

@@ -32,7 +32,10 @@ export class NodeFronts {
   }
 
   middleware(options: ShardingOptions): Middleware {
-    return middleware(this.#open(options, applicationService(this.#parts.warn)), this.#onAttach);
+    return middleware(
+      this.#open(options, applicationService(this.#parts.host.timers, this.#parts.warn)),
+      this.#onAttach,
+    );
   }
 
   proxy(options: ProxyOptions): ProxyListener {
@@ -54,7 +57,7 @@ export class NodeFronts {
     const { host, keyspaces, options: joined, operations, path, warn } = this.#parts;
     const nodeId = joined.id;
     const serves = (name: string): boolean => hasJoined(joined, name);
-    const { keyspace } = options;
+    const { keyspace, repeatable = false } = options;
     if (!serves(keyspace)) {
       throw new TypeError(
         `node ${nodeId} does not serve keyspace ${keyspace}; add it to join's keyspaces`,
@@ -66,7 +69,7 @@ export class NodeFronts {
       );
     }
     const owner = new Owner(
-      { nodeId, serves, operations, path, proxyIndex: this.#fronts.length },
+      { nodeId, serves, operations, path, repeatable, proxyIndex: this.#fronts.length },
       service,
     );
     const front = new Front({ host, owner, warn }, options);

@@ -27,6 +27,11 @@ export interface ShardingOptions {
   readonly maxWaiting?: number | undefined;
   /** A request with a larger body is not repeated once an owner has taken it. Default: 1 MiB. */
   readonly maxReplayBytes?: number | undefined;
+  /**
+   * The service may get a POST or PATCH again that it may have run, because it records operation
+   * ids or is idempotent. A gateway leaves that to the nodes. Default: false.
+   */
+  readonly repeatable?: boolean | undefined;
 }
 
 /** The options of `node.proxy`. */

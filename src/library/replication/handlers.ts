@@ -77,6 +77,11 @@ export class Handlers {
     tail.mayBeWritten = (range) => this.#hasOtherWriters || this.isIdle || this.areWriting(range);
   }
 
+  /** False for a store that replicates by itself. */
+  get hasReceipts(): boolean {
+    return this.#tail !== undefined;
+  }
+
   get isIdle(): boolean {
     return this.#running.size === 0;
   }

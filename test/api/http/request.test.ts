@@ -47,8 +47,8 @@ test("it retries with the same operation id and bytes, and a repeat is replayed"
     throw new Rejection("TRANSIENT", "not yet");
   });
   const kv = await world.cadastre.routes("kv");
-  const put = () => kv.request("apple", { method: "PUT", body: bytes, operationId: "op" });
-  expect([(await put()).body, (await put()).body].join()).toBe("red,red");
+  const put = (body: Buffer) => kv.request("apple", { method: "PUT", body, operationId: "op" });
+  expect([(await put(bytes)).body, (await put(Buffer.from("red"))).body].join()).toBe("red,red");
   expect(seen).toEqual(["op red", "op red"]);
 });
 

@@ -87,7 +87,7 @@ async function twoNodes(options: Parameters<Application["add"]>[1], keyspace = {
 
 test("a write that ends during the flush is not acknowledged by the old owner", async () => {
   const { a, app } = await twoNodes({ flushMs: 4_000 });
-  const call = app.call("apple", 7_000);
+  const call = app.call("apple", 7_000, { repeatable: true });
   await app.pass(100);
   await a.leave();
   expect(await call).toMatchObject({ runs: ["a", "b"], by: "b" });

@@ -5,9 +5,10 @@ import { collectGarbage } from "../../collect-garbage.ts";
 
 test.each([0, 110_000])("reused ids take no more memory, after %i other writes", (others) => {
   const operations = new Operations({}, { nowMs: () => 0 });
+  const terms = { isFromRoutes: false, mayRepeat: true };
   const heapAfter = (count: number, ids: number) => {
     for (let n = 0; n < count; n++) {
-      const begun = operations.beginProxied({ name: `${n % ids}`, caller: undefined }, false);
+      const begun = operations.beginProxied({ name: `${n % ids}`, caller: undefined }, terms);
       operations.endProxied(begun.ok ? begun.value : expect.unreachable(), true);
     }
     collectGarbage();

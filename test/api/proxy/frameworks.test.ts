@@ -70,7 +70,7 @@ test.each<[string, (reply: FastifyReply, work: Promise<unknown>) => Promise<unkn
   const app = fastify({ serverFactory: (listener) => port.server.on("request", listener) });
   let runs = 0;
   await app
-    .register(node.fastifyPlugin(OPTIONS))
+    .register(node.fastifyPlugin({ ...OPTIONS, repeatable: true }))
     .post("/t/:id", (_request, reply) => (++runs > 1 ? "again" : handler(reply, work.opened)))
     .ready();
   await world.grant(node);

@@ -9,6 +9,8 @@ import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
 import { fleet, type Handler, listen, open, OPTIONS, PATHS, realWorld, send } from "./fleet.ts";
 
+const REPEATABLE = { repeatable: true };
+
 function post(to: { address: string }, headers = {}, more: http.RequestOptions = {}) {
   return send(to, undefined, {
     method: "POST",
@@ -21,7 +23,11 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
   /** The first request is never answered unless the test does it, and its caller has left. */
   async function withOrphan() {
     let runs = 0;
-    const made = await fleet(face, (_, response) => ++runs > 1 && response.end("again"));
+    const made = await fleet(
+      face,
+      (_, response) => ++runs > 1 && response.end("again"),
+      REPEATABLE,
+    );
     const caller = new AbortController();
     const first = post(made[entry], {}, { signal: caller.signal }).catch(() => {});
     await made.world.until(() => runs === 1);
@@ -51,10 +57,13 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     "a repeat waits for an abandoned %s response that has begun",
     async (type) => {
       let runs = 0;
-      const made = await fleet(face, (_, response) =>
-        ++runs > 1
-          ? response.end("again")
-          : response.setHeader("content-type", type).write("begun"),
+      const made = await fleet(
+        face,
+        (_, response) =>
+          ++runs > 1
+            ? response.end("again")
+            : response.setHeader("content-type", type).write("begun"),
+        REPEATABLE,
       );
       (
         await open(made[entry], undefined, {
@@ -81,10 +90,36 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     const made = await fleet(
       face,
       (...args) => (++runs > 1 ? args[1].end("again") : fail(...args)),
-      { deadlineMs: 8_000 },
+      { deadlineMs: 8_000, ...REPEATABLE },
     );
     await post(made[entry]).catch(() => {});
     expect((await post(made[entry])).body).toBe("again");
+  });
+
+  test("a service that is not repeatable gets a POST once, and a PUT again", async () => {
+    const made = await fleet(face);
+    const aged = { "cadastre-operation": "new", "cadastre-age": "5" };
+    expect((await post(made[entry])).status).toBe(200);
+    for (const headers of [{}, aged]) {
+      expect(await post(made[entry], headers)).toMatchObject({
+        status: 409,
+        headers: { "cadastre-outcome": "unknown" },
+        body: expect.stringContaining("--repeatable"),
+      });
+    }
+    expect(made.seen).toHaveLength(1);
+    for (const headers of [{}, {}, aged])
+      expect((await post(made[entry], headers, { method: "PUT" })).status).toBe(200);
+  });
+
+  test("a POST that the service has put off may come again", async () => {
+    const statuses = [503, 429, 500];
+    const made = await fleet(face, (_, response) =>
+      response.writeHead(there(statuses.shift())).end(),
+    );
+    const answers = [];
+    for (let n = 0; n < 4; n++) answers.push((await post(made[entry])).status);
+    expect(answers).toEqual([503, 429, 500, 409]);
   });
 
   test("a caller that was turned down may come back with other credentials", async () => {
@@ -98,7 +133,7 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
   });
 
   test("a service is told the same route and caller on every way in, and the age", async () => {
-    const { a, seen, ...rest } = await fleet(face);
+    const { a, seen, ...rest } = await fleet(face, undefined, REPEATABLE);
     const port = { a, ...rest }[entry];
     await post(a, { cookie: "secret" });
     await post(port, {

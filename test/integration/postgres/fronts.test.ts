@@ -33,10 +33,14 @@ test("the middleware's context and the proxy's headers name the same operation a
     leaveOnSignals: false,
   });
   const [fence, connection] = [postgresFence(newPool()), newPool({ max: 1 })];
-  const options = { keyspace: "kv", key: "/counters/:key" };
-  const withLibrary = express().use(node.middleware(options), async (request, response) => {
-    response.json(await fence.transaction(request.cadastre as RequestContext, increment));
-  });
+  const options = { keyspace: "kv", key: "/counters/:key", repeatable: true };
+  const withLibrary = express().use(
+    node.middleware(options),
+    express.text(),
+    async (request, response) => {
+      response.json(await fence.transaction(request.cadastre as RequestContext, increment));
+    },
+  );
   let toldCluster: unknown;
   const withSql = express().use(async ({ headers }, response) => {
     toldCluster = headers["cadastre-cluster"];
@@ -49,8 +53,13 @@ test("the middleware's context and the proxy's headers name the same operation a
   await serve(app, withLibrary);
   await serve(service, withSql);
   await serve(proxy, node.proxy({ ...options, upstream: `127.0.0.1:${service}` }));
-  const send = async (port: number, id: string, method = "POST"): Promise<unknown> => {
-    const init = { method, headers: { "cadastre-operation": id } };
+  const send = async (
+    port: number,
+    id: string,
+    method = "POST",
+    body?: string,
+  ): Promise<unknown> => {
+    const init = { method, body, headers: { "cadastre-operation": id } };
     const response = await fetch(`http://127.0.0.1:${port}/counters/%C3%A9`, init);
     return response.ok ? response.json() : response.status;
   };
@@ -58,6 +67,10 @@ test("the middleware's context and the proxy's headers name the same operation a
   expect([await send(app, "x"), await send(app, "x")]).toEqual([1, 1]);
   expect(await send(proxy, "x")).toEqual({ stored: "1" });
   expect([await send(proxy, "y"), await send(app, "y")]).toEqual([{ stored: null }, 77]);
+  const pay = (id: string, amount: string) => send(app, id, "POST", amount);
+  expect([await pay("p", "10"), await pay("p", "99"), await pay("p", "10")]).toEqual([2, 409, 2]);
+  // The SQL routines store no digest.
+  expect(await pay("y", "99")).toBe(77);
   expect(await send(app, "a-write-in-a-read", "GET")).toBe(500);
   const { clusterId } = cadastre.client;
   const bound = await admin.query("SELECT cluster FROM cadastre.bindings");

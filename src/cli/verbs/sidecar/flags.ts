@@ -27,6 +27,7 @@ export interface FrontFlags extends KeyFlags {
   readonly deadline?: number;
   readonly maxWaiting?: number;
   readonly maxReplay?: number;
+  readonly repeatable?: boolean;
   readonly maxConnections: number;
   readonly headerTimeout: number;
   readonly keepAlive: number;

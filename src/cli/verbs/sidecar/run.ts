@@ -89,7 +89,8 @@ async function run(
 ): Promise<void> {
   const { deadline: deadlineMs, keyspace, maxReplay: maxReplayBytes, maxWaiting } = flags;
   const { drain: drainMs, headerTimeout: headerTimeoutMs, keepAlive: keepAliveMs } = flags;
-  const routing = { keyspace, key: keySourceOf(flags), deadlineMs, maxReplayBytes, maxWaiting };
+  const limits = { deadlineMs, maxReplayBytes, maxWaiting };
+  const routing = { keyspace, key: keySourceOf(flags), repeatable: flags.repeatable, ...limits };
   const mode = tlsModeOf(context, flags);
   const hosts = loadHttp(context.env, flags.allowedHosts);
   if (!hosts.ok) throw usageError(hosts.error.join("; "));

@@ -66,6 +66,7 @@ function addNodeFlags(sidecar: Command): Command {
     )
     .addOption(new Option("--memory <kind>", memory).choices(MEMORY_KINDS))
     .option("--keep-memory", "the same as --memory keep")
+    .option("--repeatable", "the service records operation ids, so it may get a POST again")
     .option("--advertise <host:port>", "address for others (default: --listen)", parseHttpAddress)
     .option("--data-dir <dir>", "directory for identity and epochs (default: .cadastre-node-ID)")
     .option("--health-path <path>", "the service's health check (default: its port)", parsePath)

@@ -15,7 +15,8 @@ import { localRefusal } from "../errors.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { Waker } from "../wait.ts";
-import { noteUncertain } from "./attempts/age.ts";
+import { ageOf, forgetUncertain, mayHaveRun, noteUncertain } from "./attempts/age.ts";
+import { nowhereToSend, UNSTARTED } from "./attempts/attempt.ts";
 import type { Denials } from "./attempts/denials.ts";
 import { Exchange } from "./attempts/exchange.ts";
 import type { UnreachableOwners } from "./attempts/unreachable.ts";
@@ -81,6 +82,7 @@ export class Operation<Value> {
   /** A redirect that is being followed. The map gets it only if it leads to an answer. */
   #hint: Descriptor | undefined;
   #hops = 0;
+  #mayHaveRun = false;
   #last: Refusal | undefined;
   #recheck: Question["recheck"] | undefined;
 
@@ -181,6 +183,7 @@ export class Operation<Value> {
     const factor = isOwner && target.silence ? SILENT_FACTOR : 1;
     const position = this.#position;
     const hint = this.#hint;
+    const isFirst = ageOf(operationId) === 0;
     const answer = await new Exchange({
       known: this.#known,
       target,
@@ -205,7 +208,12 @@ export class Operation<Value> {
         else if (isOwner) unreachable.note(target, { ...failure, why: refusal.message });
       },
     }).result;
-    if (!answer.ok) this.#last = answer.error.refusal;
+    if (answer.ok) return answer;
+    this.#last = answer.error.refusal;
+    if (isFirst && UNSTARTED in this.#last.metadata) {
+      forgetUncertain(operationId);
+      this.#mayHaveRun = false;
+    }
     return answer;
   }
 
@@ -347,7 +355,10 @@ export class Operation<Value> {
     const { message, reason } = refusal;
     const failure = { ...mapping, reason, message, elapsedMs: this.#nowMs - sentMs };
     this.#failures.push(failure);
-    if (mayHaveRun(failure)) noteUncertain(this.#task.operationId, this.#known.world.clock, sentMs);
+    if (mayHaveRun(failure)) {
+      this.#mayHaveRun = true;
+      noteUncertain(this.#task.operationId, this.#known.world.clock, sentMs);
+    }
     this.#last = refusal;
     if (MISROUTES.has(reason)) this.#with.misroutes++;
   }
@@ -376,20 +387,6 @@ export class Operation<Value> {
   }
 
   get #mayBeDone(): boolean {
-    return !this.#task.isFirstTry || this.#failures.some(mayHaveRun);
+    return !this.#task.isFirstTry || this.#mayHaveRun;
   }
-}
-
-function mayHaveRun({ nodeId, reason }: RouteAttempt): boolean {
-  return nodeId !== undefined && reasonRow(reason).outcome === "unknown";
-}
-
-function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusal {
-  const message =
-    nodeId === undefined
-      ? `nobody owns range ${rangeId}; check that a node of its keyspace runs, and see ` +
-        `\`cadastre explain range ${rangeId}\``
-      : `no address is known for ${nodeId}, the owner of range ${rangeId}; a worker has none, ` +
-        "so serve requests with join({ address }) and give workers a keyspace of their own";
-  return localRefusal("UNOWNED", message, { metadata: { rangeId } });
 }

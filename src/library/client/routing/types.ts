@@ -134,6 +134,8 @@ export interface Destination {
 export interface AttemptControl {
   /** It is a repeat beside an older attempt, so its failure is not worth a log line or a count. */
   readonly isSpare: boolean;
+  /** Set it while no byte of the call has left, if cancelling it then keeps it from leaving. */
+  isUnsent?: boolean;
   /** Sets the function that cancels the call when its response is no longer wanted. */
   onAbandoned(cancel: () => void): void;
   /** Part of the response has arrived, so the attempt is not repeated or left for a second. */

@@ -7,6 +7,7 @@
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RunningRequest } from "../life/running-requests.ts";
+import { type Caller, isWaiting } from "../node-queue.ts";
 import type { HandlerOperation } from "../operations.ts";
 import { ResultStream, type StreamParts, type StreamTransport } from "./result-stream.ts";
 
@@ -106,6 +107,18 @@ export class OwnerDelivery implements Delivery, Streaming {
 /** For a read at a replica, whose result goes only to the attempt that has started it. */
 export function replicaDelivery(time: Time, isWanted: (nowMs: number) => boolean): Delivery {
   return { streaming: undefined, whenUnwanted: (cancel) => watch(time, isWanted, cancel) };
+}
+
+/** A stream goes to the first attempt whose caller still waits. False: this one gets no result. */
+export function takeStream(
+  { isSpent, stream }: HandlerOperation,
+  caller: Caller,
+  clock: Clock,
+): boolean {
+  if (stream === undefined) return !isSpent;
+  if (!isWaiting(caller, clock.nowMs())) return false;
+  stream.take();
+  return true;
 }
 
 function watch(

@@ -40,6 +40,7 @@ export class RunningRequest implements Writer {
   /** The largest epoch of its keys. */
   epoch = 0 as Epoch;
   hasWritten = false;
+  handler: Writer["handler"];
   /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
   isParted = false;
   /** A hand-over waits for this request. */

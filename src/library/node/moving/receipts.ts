@@ -3,8 +3,8 @@
  * atomic write as its change, the mover copies both, and a repeat of the operation at any later
  * owner gets the stored result without running the handler.
  *
- * A receipt's `result` is the value in V8's serialization. The caller may follow it, as one byte of
- * length and ASCII text. Earlier releases read the value and ignore the rest.
+ * A receipt's `result` is the value in V8's serialization. The caller and the body's digest may
+ * follow it, each as one byte of length and ASCII text. A reader ignores what it does not know.
  */
 
 import { hash } from "node:crypto";
@@ -13,7 +13,13 @@ import type { Refusal } from "../../../common/wire/api.ts";
 import type { Mover } from "../../replication/mover.ts";
 import { namespaceOf, type Receipt } from "../../replication/range-mover.ts";
 import { toStorable } from "../../http/response.ts";
-import { AGE_MARGIN_MS, isSameCaller, otherCaller } from "../../operation.ts";
+import {
+  AGE_MARGIN_MS,
+  isSameBody,
+  isSameCaller,
+  otherBody,
+  otherCaller,
+} from "../../operation.ts";
 import { Rejection, type RequestContext, type Some } from "../request.ts";
 import { WRITERS } from "../writer.ts";
 
@@ -34,11 +40,15 @@ export function receiptOf(context: RequestContext, result: unknown): Receipt | u
 
 /** As `receiptOf`, for a result that is serialized already. */
 export function receiptWith(context: RequestContext, value: Buffer): Receipt | undefined {
-  const { caller, position: key, receiptId: id } = context;
+  const { bodyDigest, caller = "", position: key, receiptId: id } = context;
   if (id === undefined) return undefined;
-  if (caller === undefined) return { id, key, result: value };
-  const trailer = Buffer.from(String.fromCharCode(caller.length) + caller, "latin1");
-  return { id, key, result: Buffer.concat([value, trailer]) };
+  if (caller === "" && bodyDigest === undefined) return { id, key, result: value };
+  const trailer = withLength(caller) + (bodyDigest === undefined ? "" : withLength(bodyDigest));
+  return { id, key, result: Buffer.concat([value, Buffer.from(trailer, "latin1")]) };
+}
+
+function withLength(text: string): string {
+  return String.fromCharCode(text.length) + text;
 }
 
 /** Runs a handler, unless the store has a receipt for the operation, which is its full name. */
@@ -72,6 +82,20 @@ export function runWithReceipt<T>(
   });
 }
 
+export function refuseParted(): never {
+  const message =
+    "the keys lie in several ranges with replicas, and a failover could keep part of the " +
+    "write; write each range separately, or merge them";
+  throw new Rejection("INVALID", message);
+}
+
+/** The receipt lies in one of the ranges, and cannot vouch for the others. */
+export function refusePartedRepeat(): never {
+  const message =
+    "an earlier attempt wrote before a split came between the keys; read the data to check it";
+  throw new Rejection("EXPIRED_ID", message);
+}
+
 function checkAge(reachMs: number, ageMs: number): void {
   if (ageMs + AGE_MARGIN_MS <= reachMs) return;
   const message =
@@ -80,17 +104,18 @@ function checkAge(reachMs: number, ageMs: number): void {
   throw new Rejection("EXPIRED_ID", message, { metadata: { cause: "age" } });
 }
 
-function resultFor({ caller }: RequestContext, { result }: Receipt): unknown {
+function resultFor({ bodyDigest, caller }: RequestContext, { result }: Receipt): unknown {
   const reader = new DefaultDeserializer(result);
   reader.readHeader();
   const value: unknown = reader.readValue();
-  if (!isSameCaller(readCaller(reader), caller)) throw toRejection(otherCaller());
+  if (!isSameCaller(readText(reader), caller)) throw toRejection(otherCaller());
+  if (!isSameBody(readText(reader), bodyDigest)) throw toRejection(otherBody());
   return value;
 }
 
-function readCaller(reader: DefaultDeserializer): string | undefined {
+function readText(reader: DefaultDeserializer): string | undefined {
   try {
-    return reader.readRawBytes(reader.readUint32()).toString("latin1");
+    return reader.readRawBytes(reader.readUint32()).toString("latin1") || undefined;
   } catch {
     // The reader has no other way to say that nothing follows the value.
     return undefined;

@@ -21,6 +21,12 @@ export const SWEEP = `DELETE FROM cadastre.operations WHERE id = ANY (ARRAY(
       SELECT id FROM cadastre.operations WHERE expires_at < now()
       ORDER BY expires_at LIMIT 1000 FOR UPDATE SKIP LOCKED));`;
 
+/** These take the id of the row with a body's digest. That row outlives its operation's result. */
+export const READ_BODY = "SELECT result FROM cadastre.operations WHERE id = $1";
+export const KEEP_BODY = `INSERT INTO cadastre.operations
+  VALUES ($1, $2, clock_timestamp() + ($3::bigint + 1000) * interval '1 ms')
+  ON CONFLICT (id) DO UPDATE SET result = excluded.result, expires_at = excluded.expires_at`;
+
 const REFUSE_AGE = `RAISE SQLSTATE 'YC004' USING MESSAGE =
       'this repeat is older than the stored results; read the data to see whether it ran';`;
 

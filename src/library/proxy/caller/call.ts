@@ -11,6 +11,7 @@ import { reasonRow } from "../../../common/wire/errors.ts";
 import { isReadMethod } from "../../http/answer.ts";
 import { certificateOf } from "../../http/caller.ts";
 import { ANSWERED_HEADER } from "../../http/response.ts";
+import { isIdempotentMethod } from "../../node/repeats.ts";
 import { hasBody, OWNER_HEADER } from "../headers.ts";
 import { ReplayBody, type ReplayBudget } from "./replay-body.ts";
 import { Reply } from "./reply.ts";
@@ -22,15 +23,6 @@ const DEATHS_MAX = 2;
 export const MOVED = "moved";
 /** The `cause` with which an owner reports a request that was cut without a plan. */
 export const BROKEN = "broken";
-/** RFC 9110 §9.2.2. */
-const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
-  "GET",
-  "HEAD",
-  "OPTIONS",
-  "TRACE",
-  "PUT",
-  "DELETE",
-]);
 
 export interface Incoming {
   readonly request: IncomingMessage;
@@ -120,7 +112,7 @@ export class Call {
   }
 
   get isIdempotent(): boolean {
-    return IDEMPOTENT_METHODS.has(this.method);
+    return isIdempotentMethod(this.method);
   }
 
   /** False for a read under an id that only the proxy knows. No other caller can send it again. */

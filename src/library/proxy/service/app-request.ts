@@ -3,9 +3,16 @@
  * as a service behind a sidecar does, and none that a caller has sent.
  */
 
+import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Timers } from "../../client/ports.ts";
+import { isBoundToBody, isReadMethod } from "../../http/answer.ts";
 import { STREAM_HEADER } from "../../http/response.ts";
+import type { RunningRequest } from "../../node/life/running-requests.ts";
 import type { RequestContext } from "../../node/request.ts";
+import { digestOf, digestOfParts } from "../../operation.ts";
+import { RunningHandler } from "../../running-handler.ts";
+import type { Call } from "../caller/call.ts";
 import { contextHeaders, OUR_HEADER, pairsOf } from "../headers.ts";
 
 const removed = new WeakMap<IncomingMessage, IncomingHttpHeaders>();
@@ -42,4 +49,31 @@ export function presentRequest(
     headers[name] = value;
     headersDistinct[name] = [value];
   }
+}
+
+/**
+ * The application reads the body itself, in listeners that Node calls from the connection's own
+ * async context. So we pass the request's events on as a part of the handler, and digest the body
+ * as it goes by.
+ */
+export function startHandler(call: Call, admitted: RunningRequest, timers: Timers): RunningHandler {
+  const { body, isIdChosen, request } = call;
+  const [context] = admitted.contexts;
+  const setting = { timers, chain: "", parent: undefined, isWanted: () => !call.isClosed };
+  const handler = new RunningHandler(admitted, setting);
+  admitted.handler = handler;
+  const isBound = isIdChosen && isBoundToBody(request, context.operationId);
+  if (isBound && body === undefined) Object.assign(context, { bodyDigest: digestOf("") });
+  if (isReadMethod(call.method) && body === undefined) return handler;
+  let sha256 = isBound && body !== undefined ? createHash("sha256") : undefined;
+  const emit = request.emit.bind(request) as (name: string, ...args: unknown[]) => boolean;
+  request.emit = (name: string, ...args: unknown[]): boolean => {
+    if (name === "data") sha256?.update(args[0] as Buffer | string);
+    if (name === "end" && sha256 !== undefined) {
+      Object.assign(context, { bodyDigest: digestOfParts(sha256) });
+      sha256 = undefined;
+    }
+    return handler.enter(() => emit(name, ...args));
+  };
+  return handler;
 }

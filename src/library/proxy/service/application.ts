@@ -7,13 +7,15 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { localRefusal } from "../../client/errors.ts";
+import type { Timers } from "../../client/ports.ts";
+import type { RunningHandler } from "../../running-handler.ts";
 import type { Call } from "../caller/call.ts";
 import { isEventStream } from "../../http/response.ts";
 import { isNotApplied, OUTCOME_HEADER, pairsOf } from "../headers.ts";
 import { HttpUpstreamRequest } from "../http-upstream-request.ts";
 import { UpstreamRequest, type UpstreamOptions } from "../upstream-request.ts";
 import { APP_ENDPOINT, AppPool } from "../websocket/app-socket.ts";
-import { presentRequest } from "./app-request.ts";
+import { presentRequest, startHandler } from "./app-request.ts";
 import type { Service } from "./service.ts";
 
 type Method = (...args: unknown[]) => unknown;
@@ -28,7 +30,7 @@ const HEADER_SETTERS = [
   "writeEarlyHints",
 ] as const;
 
-export function applicationService(warn: (error: unknown) => void): Service {
+export function applicationService(timers: Timers, warn: (error: unknown) => void): Service {
   return {
     canTake: ({ body, next }) => next !== undefined && body?.isTouched !== true,
     // `close` comes a moment after the caller's FIN. In between, Express's parsers take the body
@@ -39,9 +41,12 @@ export function applicationService(warn: (error: unknown) => void): Service {
       call.next = undefined;
       body?.forget();
       presentRequest(request, options.admitted?.contexts[0]);
+      const { admitted } = options;
+      const handler =
+        admitted && call.socket === undefined ? startHandler(call, admitted, timers) : undefined;
       const run = async (...socket: [Duplex?]): Promise<void> => {
         try {
-          await next?.(...socket);
+          await (handler === undefined ? next?.(...socket) : handler.enter(() => next?.()));
         } catch (error) {
           warn(error);
           if (upstream instanceof AppRequest) upstream.onThrown();
@@ -70,6 +75,7 @@ class AppRequest extends UpstreamRequest {
   #isTakenAway = false;
   readonly #socket: Socket;
   readonly #operation: UpstreamOptions["operation"];
+  readonly #handler: RunningHandler | undefined;
 
   constructor(call: Call, options: UpstreamOptions) {
     super(call, options);
@@ -88,6 +94,7 @@ class AppRequest extends UpstreamRequest {
     }
     this.#socket = call.request.socket;
     this.#operation = options.operation;
+    this.#handler = options.admitted?.handler;
     if (this.#operation) this.#operation.handler = "running";
     this.isReached = true;
     this.accept();
@@ -135,6 +142,7 @@ class AppRequest extends UpstreamRequest {
   }
 
   #leaveHandler(): void {
+    this.#handler?.end();
     if (this.#operation) this.#operation.handler = "ended";
   }
 
@@ -166,6 +174,8 @@ class AppRequest extends UpstreamRequest {
       this.commit(
         !response.hasHeader("content-length") && isEventStream(response.getHeader("content-type")),
       );
+    // An event stream is not repeated once it has begun, and may go on for days.
+    if (this.isStream) this.#handler?.end();
     if (name === "end") this.end();
     return result;
   }

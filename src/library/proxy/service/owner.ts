@@ -10,10 +10,14 @@ import { localRefusal } from "../../client/errors.ts";
 import { isReadMethod } from "../../http/answer.ts";
 import { isDenial } from "../../http/caller.ts";
 import type { Operations, ProxiedOperation } from "../../node/operations.ts";
+import { noReceipt, vouchForRepeats } from "../../node/repeats.ts";
 import type { RequestPath } from "../../node/request-path.ts";
 import { digestOf, routeOf } from "../../operation.ts";
 import type { Call } from "../caller/call.ts";
 import type { Service } from "./service.ts";
+
+/** With these statuses a service asks its caller to send the request again. */
+const PUT_OFF: ReadonlySet<number> = new Set([429, 503]);
 
 export interface OwnerParts {
   readonly nodeId: string;
@@ -23,6 +27,7 @@ export interface OwnerParts {
   readonly operations: Operations;
   /** Each proxy of a node has a service of its own, so they do not share operations. */
   readonly proxyIndex: number;
+  readonly repeatable: boolean;
 }
 
 export interface Waiter {
@@ -50,14 +55,18 @@ export class Owner {
     waiter?: Waiter,
     mayWait = true,
   ): Promise<Result<undefined, Refusal>> {
-    const { operations, path, proxyIndex } = this.#parts;
+    const { operations, path, proxyIndex, repeatable } = this.#parts;
     const { caller, method, request } = call;
     const { key, keyspace, operationId } = claim;
     const scope = routeOf(call);
+    const mayRepeat = call.isIdempotent || repeatable;
     let operation: ProxiedOperation | undefined;
     if (operationId !== undefined && call.isOperation) {
       const name = digestOf(`${proxyIndex} ${operationId} ${scope} ${keyToHeader(key)}`);
-      const begun = operations.beginProxied({ name, caller }, call.from === "routes");
+      const begun = operations.beginProxied(
+        { name, caller },
+        { isFromRoutes: call.from === "routes", mayRepeat },
+      );
       if (!begun.ok) return Promise.resolve(begun);
       operation = begun.value;
     }
@@ -69,6 +78,10 @@ export class Owner {
         claim,
         { isStreamed: true, readOnly, scope, caller, arrivedAtMs, isAbandoned, mayWait },
         async (admitted) => {
+          if (claim.operationAgeMs && !mayRepeat) {
+            admitted.finish();
+            return failed(noReceipt());
+          }
           if (this.service.isSpoilt?.(call) === true) {
             admitted.finish();
             call.close();
@@ -85,7 +98,8 @@ export class Owner {
       ),
     );
     if (operation === undefined) return served;
-    return served.finally(() => {
+    const isOnlyRun = call.from === "routes" && !mayRepeat && !claim.operationAgeMs;
+    return (isOnlyRun ? served.then(vouchForRepeats) : served).finally(() => {
       // A stream that only reads may stay open for ever, and its caller may open it again.
       const isOpen = call.upstream !== undefined && !(call.upstream.isStream && readOnly);
       if (operation.isAnswered && isOpen) call.afterUpstream = () => this.#end(call, operation);
@@ -99,6 +113,8 @@ export class Owner {
     const isWrite = !isReadMethod(method) && !(isAnswered && isDenial(reply.response.statusCode));
     const isKept = handler === "running" || (isIdChosen && (isAnswered || mayHaveRun));
     operation.isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
+    const isPutOff = isAnswered && PUT_OFF.has(reply.response.statusCode);
+    operation.isFinal = !isIdempotent && !this.#parts.repeatable && !isPutOff;
     this.#parts.operations.endProxied(operation, isWrite && isKept);
   }
 }

@@ -3,8 +3,9 @@
  * so that a node whose receipts do not reach back so far can refuse to run it again (law 42).
  */
 
+import { reasonRow } from "../../../../common/wire/errors.ts";
 import type { Clock } from "../../ports.ts";
-import type { OperationId } from "../types.ts";
+import type { OperationId, RouteAttempt } from "../types.ts";
 
 /** By the id's object, so that a retry with a RouteError's `operationId` goes on counting. */
 const firstAttempts = new WeakMap<
@@ -12,11 +13,20 @@ const firstAttempts = new WeakMap<
   { readonly clock: Clock; readonly sentMs: number }
 >();
 
+export function mayHaveRun({ nodeId, reason }: RouteAttempt): boolean {
+  return nodeId !== undefined && reasonRow(reason).outcome === "unknown";
+}
+
 /** Records an attempt that may have run. */
 export function noteUncertain(id: OperationId, clock: Clock, sentMs: number): void {
   // A program in JavaScript may have passed a string.
   if (typeof id !== "object") return;
   if (clock.nowMs() - sentMs >= ageOf(id)) firstAttempts.set(id, { clock, sentMs });
+}
+
+/** The owner has said that none of the attempts has run. */
+export function forgetUncertain(id: OperationId): void {
+  firstAttempts.delete(id);
 }
 
 /** 0: no attempt of this process can have run. */

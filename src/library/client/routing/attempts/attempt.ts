@@ -4,9 +4,11 @@
  */
 
 import type { Result } from "../../../../common/base/result.ts";
+import type { Refusal } from "../../../../common/wire/api.ts";
 import { localRefusal } from "../../errors.ts";
 import type { Clock } from "../../ports.ts";
 import type { Signal } from "../../signals.ts";
+import type { CachedRoute } from "../map/packed-route.ts";
 import type { AttemptControl, Destination } from "../types.ts";
 
 /** A call that ends by its own deadline knows whether it was sent, so it is given time to. */
@@ -16,6 +18,10 @@ const PROMPT_FAILURE_MS = 250;
 
 /** The `cause` with which a replica answers the repeat of a read that it is still running. */
 export const STILL_RUNNING = "running";
+/** The `cause` with which an owner refuses a repeat that it may not run. */
+export const NO_RECEIPT = "receipt";
+/** The metadata with which an owner says that no attempt of the operation has run. */
+export const UNSTARTED = "unstarted";
 
 export class Attempt implements AttemptControl {
   readonly to: Destination;
@@ -25,6 +31,7 @@ export class Attempt implements AttemptControl {
   /** When the last part of its response arrived. */
   progressMs: number = -Infinity;
   isSpare = false;
+  isUnsent = false;
   readonly #clock: Clock;
   #cancel: (() => void) | undefined;
   #isAbandoned = false;
@@ -68,6 +75,14 @@ export class Attempt implements AttemptControl {
   }
 }
 
+/** For an attempt that is abandoned now, and so can no longer be sent. */
+export function givenUp({ isUnsent, to: { address } }: Attempt): Signal {
+  if (!isUnsent) return noAnswer(address);
+  const details = { metadata: { connected: "false" } };
+  const refusal = localRefusal("TRANSIENT", `${address} did not accept a connection`, details);
+  return { refusal, isAnswered: false };
+}
+
 export function noAnswer(address: string): Signal {
   return { refusal: localRefusal("UNCERTAIN", `${address} did not answer`), isAnswered: false };
 }
@@ -75,4 +90,14 @@ export function noAnswer(address: string): Signal {
 /** Whether the response came from the node that the attempt was meant for. */
 export function isOfNode(answer: Result<unknown, Signal>): boolean {
   return answer.ok || (answer.error.isAnswered && answer.error.refusal.reason !== "WRONG_NODE");
+}
+
+export function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusal {
+  const message =
+    nodeId === undefined
+      ? `nobody owns range ${rangeId}; check that a node of its keyspace runs, and see ` +
+        `\`cadastre explain range ${rangeId}\``
+      : `no address is known for ${nodeId}, the owner of range ${rangeId}; a worker has none, ` +
+        "so serve requests with join({ address }) and give workers a keyspace of their own";
+  return localRefusal("UNOWNED", message, { metadata: { rangeId } });
 }

@@ -17,7 +17,7 @@ import type { Knowledge } from "../knowledge.ts";
 import type { Target } from "../map/targets.ts";
 import type { Destination, Send } from "../types.ts";
 import { ageOf } from "./age.ts";
-import { Attempt, isOfNode, noAnswer, STILL_RUNNING } from "./attempt.ts";
+import { Attempt, givenUp, isOfNode, NO_RECEIPT, noAnswer, STILL_RUNNING } from "./attempt.ts";
 
 /** After this long without a response, a node counts as silent and the first repeat is sent. */
 const SILENT_MS = 1_000;
@@ -125,7 +125,9 @@ export class Exchange<Value> {
     const isDecided =
       attempt === this.#first && signal.isAnswered && signal.refusal.reason !== "UNCERTAIN";
     if (isDecided || this.#isAtReplica || this.#open.size === 0) return this.#end(answer);
-    if (signal.isAnswered && plan.isDismissal(signal)) {
+    // A repeat that has overtaken the first attempt may be refused, and that one still be served.
+    const isAhead = signal.refusal.metadata["cause"] === NO_RECEIPT;
+    if (signal.isAnswered && !isAhead && plan.isDismissal(signal)) {
       this.#leaving ??= { sinceMs: this.#nowMs, signal };
     } else if (attempt === this.#latest) {
       this.#repeatAtMs = this.#nowMs + Math.max(SILENT_MS, signal.refusal.retryAfterMs ?? 0);
@@ -147,7 +149,7 @@ export class Exchange<Value> {
     for (const attempt of this.#open) {
       if (nowMs < attempt.endMs) continue;
       attempt.abandon();
-      this.#onEnded(attempt, failed(noAnswer(attempt.to.address)));
+      this.#onEnded(attempt, failed(givenUp(attempt)));
     }
     if (this.#open.size === 0) return;
     // A cancelled operation's signal does not abort again when the cache closes.
@@ -209,19 +211,19 @@ export class Exchange<Value> {
 
   /** Attempts stay open a little longer: callers who give up early must not hide a dead node. */
   #onCancelled(): void {
-    this.#settle(this.#unanswered);
+    this.#settle(this.#unanswered, ({ to }) => noAnswer(to.address));
     if (this.#plan.known.world.closed.aborted) this.#close();
   }
 
   #end(result: Result<Value, Signal>): void {
-    this.#settle(result);
+    this.#settle(result, givenUp);
     this.#close();
   }
 
-  #settle(result: Result<Value, Signal>): void {
+  #settle(result: Result<Value, Signal>, failureOf: (open: Attempt) => Signal): void {
     if (this.#resolve === undefined) return;
     if (!result.ok) {
-      for (const attempt of this.#open) this.#plan.onFailure(noAnswer(attempt.to.address), attempt);
+      for (const attempt of this.#open) this.#plan.onFailure(failureOf(attempt), attempt);
     }
     this.#resolve(result);
     this.#resolve = undefined;

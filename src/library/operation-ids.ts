@@ -1,0 +1,99 @@
+/**
+ * The id and the age of a routed call that the route cache does not name itself: the caller has
+ * chosen the id, or the call is a nested write of a handler (running-handler.ts).
+ */
+
+import type { Bytes } from "../common/base/bytes.ts";
+import { keyToHeader } from "./claim.ts";
+import type { Clock } from "./client/ports.ts";
+import { ageOf, mayHaveRun, noteUncertain } from "./client/routing/attempts/age.ts";
+import { RouteError } from "./client/routing/route-error.ts";
+import type { OperationId } from "./client/routing/types.ts";
+import { digestOf } from "./operation.ts";
+import type { RunningHandler } from "./running-handler.ts";
+
+const UNRESOLVED_MAX = 100_000;
+
+export interface CallTarget {
+  readonly key: Bytes;
+  /** The method and path. Empty for gRPC and the caller's own transport, where we cannot see it. */
+  readonly route: string;
+}
+
+export interface Naming {
+  readonly operationId: OperationId;
+  readonly isFirstTry: boolean;
+  /** Throws the call's error again. */
+  readonly onFailure: (error: unknown) => never;
+}
+
+export class OperationIds {
+  readonly #keyspace: string;
+  readonly #clock: Clock;
+  /**
+   * The calls under a string id that have ended with an unknown outcome, oldest first. The caller's
+   * retry with that string is a repeat, and must state its age.
+   */
+  readonly #unresolved = new Map<string, OperationId>();
+
+  constructor(keyspace: string, clock: Clock) {
+    this.#keyspace = keyspace;
+    this.#clock = clock;
+  }
+
+  /** `parent` is set for a write that a handler has started. undefined: any new id will do. */
+  name(
+    given: string | OperationId | undefined,
+    ageMs: number,
+    { key, route }: CallTarget,
+    parent: RunningHandler | undefined,
+  ): Naming | undefined {
+    if (given === undefined && parent === undefined) return undefined;
+    const target = `${this.#keyspace}/${keyToHeader(key)} ${route}`;
+    if (given === undefined) return this.#nested(target, parent);
+    if (typeof given !== "string") {
+      return { operationId: this.#aged(given, ageMs), isFirstTry: false, onFailure: rethrow };
+    }
+    const nameOf = (): string => digestOf(`${given} ${target}`);
+    const earlier = this.#unresolved.size === 0 ? undefined : this.#unresolved.get(nameOf());
+    const operationId = this.#aged(earlier ?? { clientId: given, sequence: 0 }, ageMs);
+    const onFailure = (error: unknown): never => {
+      if (ageOf(operationId) > 0) this.#remember(nameOf(), operationId);
+      throw error;
+    };
+    return { operationId, isFirstTry: false, onFailure };
+  }
+
+  #nested(target: string, parent: RunningHandler | undefined): Naming | undefined {
+    const write = parent?.startWrite(target);
+    if (write === undefined) return undefined;
+    const { operationAgeMs = 0 } = write;
+    const operationId = this.#aged({ clientId: write.operationId, sequence: 0 }, operationAgeMs);
+    const onFailure = (error: unknown): never => {
+      // In a repeat the outcome is always unknown, so the call's own attempts decide.
+      const isUnapplied =
+        error instanceof RouteError &&
+        (error.outcome === "notApplied" || !error.attempts.some(mayHaveRun));
+      if (isUnapplied) write.withdraw();
+      throw error;
+    };
+    return { operationId, isFirstTry: operationAgeMs === 0, onFailure };
+  }
+
+  /** Our own repeats must go on counting from the stated age. */
+  #aged(id: OperationId, ageMs: number): OperationId {
+    if (ageMs > 0) noteUncertain(id, this.#clock, this.#clock.nowMs() - ageMs);
+    return id;
+  }
+
+  #remember(name: string, id: OperationId): void {
+    this.#unresolved.set(name, id);
+    if (this.#unresolved.size <= UNRESOLVED_MAX) return;
+    const [oldest = name] = this.#unresolved.keys();
+    this.#unresolved.delete(oldest);
+  }
+}
+
+function rethrow(error: unknown): never {
+  throw error;
+}
