@@ -87,7 +87,7 @@ function loaded<T, Proto>(
 
 check<Envelope>(
   "Raft messages",
-  fc.sample(envelopeOf(fc.oneof(...Object.values(MESSAGES))), { numRuns: 200, seed: 1 }),
+  await fc.sample(envelopeOf(fc.oneof(...Object.values(MESSAGES))), { numRuns: 200, seed: 1 }),
   {
     encode: (value) =>
       encodeFrame({ batch: { envelopes: [{ value }], servers: new Uint8Array(0) } }),

@@ -1,4 +1,4 @@
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
@@ -322,7 +322,7 @@ test("a port on which no Cadastre listens is certainly without effect", async ()
 
 test("an answer that is lost behind a status of success leaves the outcome unknown", async () => {
   const peer = createHttp2Server();
-  peer.on("stream", (stream) => {
+  peer.on("stream", (stream: ServerHttp2Stream) => {
     stream.respond(
       { ":status": 200, "content-type": "application/grpc" },
       { waitForTrailers: true },

@@ -131,8 +131,8 @@ test("a key that was received is a copy: changing it does not change the frame, 
   expect(frame.equals(before)).toBe(true);
 });
 
-test("an answer that cannot be held exactly is an error of the server, with the field's path", () => {
-  const [sample] = fc.sample(SAMPLES.ownership.grant.answer, { numRuns: 1, seed: 7 });
+test("an answer that cannot be held exactly is an error of the server, with the field's path", async () => {
+  const [sample] = await fc.sample(SAMPLES.ownership.grant.answer, { numRuns: 1, seed: 7 });
   if (sample === undefined) throw new Error("no sample");
   const row = METHODS.ownership.grant;
   const bytes = row.encodeAnswer({
@@ -145,8 +145,8 @@ test("an answer that cannot be held exactly is an error of the server, with the 
   });
 });
 
-test("a route index that names no route is refused by the client", () => {
-  const [sample] = fc.sample(SAMPLES.directory.lookupBatch.answer, { numRuns: 1, seed: 7 });
+test("a route index that names no route is refused by the client", async () => {
+  const [sample] = await fc.sample(SAMPLES.directory.lookupBatch.answer, { numRuns: 1, seed: 7 });
   if (sample === undefined) throw new Error("no sample");
   const row = METHODS.directory.lookupBatch;
   const routeOfKey = [0, sample.routes.length];

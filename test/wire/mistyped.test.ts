@@ -90,10 +90,10 @@ async function arriving(named: NamedRow, input: unknown, path: Path): Promise<un
 }
 
 /** Each field, and what arrives for a value in the first sample request that goes with it. */
-const FIELDS = methodRows().flatMap((named) => {
+const FIELDS_BY_METHOD = methodRows().map(async (named) => {
   const [, service = "", method = ""] = named.row.path.split("/");
   const { request } = samplesOf(named.service, named.method);
-  const samples = fc.sample(request, { seed: 1, numRuns: 60 });
+  const samples = await fc.sample(request, { seed: 1, numRuns: 60 });
   return [...fieldsOf(protoMethod(service, method).requestType)].map(([path, kind]) => {
     const having = (part: Path) => samples.filter((one) => valueAt(one, part) !== undefined);
     const fitting = [
@@ -111,6 +111,7 @@ const FIELDS = methodRows().flatMap((named) => {
     return { name: [named.method, ...path].join("."), kind, send };
   });
 });
+const FIELDS = (await Promise.all(FIELDS_BY_METHOD)).flat();
 
 test("an omitted boolean is false, unless true is cautious or relied on", async () => {
   const omittedIsTrue: string[] = [];

@@ -103,8 +103,10 @@ test("a message of an unknown kind is refused, not taken for another", () => {
   expect(decoded(frame)).toMatchObject({ field: "message" });
 });
 
-test("payloads of a received append do not hold on to the received frame", () => {
-  const message = fc.sample(MESSAGES.appendEntries, { numRuns: 200, seed: 1 }).find(hasPayload);
+test("payloads of a received append do not hold on to the received frame", async () => {
+  const message = (await fc.sample(MESSAGES.appendEntries, { numRuns: 200, seed: 1 })).find(
+    hasPayload,
+  );
   const sent = { group: 1, from: 1, to: 2, message } as unknown as Envelope;
   const result = decoded(encoded(sent));
   if (result instanceof Flaw || result.message.kind !== "appendEntries")

@@ -109,7 +109,7 @@ class CountingServer {
   constructor() {
     this.#tcp = createServer((socket) => {
       let received: Buffer = Buffer.alloc(0);
-      socket.once("data", (first) => {
+      socket.once("data", (first: Buffer) => {
         received = this.#count(first.subarray(PREFACE_BYTES));
         socket.on("data", (chunk) => {
           received = this.#count(Buffer.concat([received, chunk]));

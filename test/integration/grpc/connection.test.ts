@@ -17,8 +17,8 @@ import {
   WATCH,
 } from "./harness.ts";
 
-const answer = sample(SAMPLES.directory.lookup.answer);
-const commit = sample(SAMPLES.keyspaces.commitImport.answer);
+const answer = await sample(SAMPLES.directory.lookup.answer);
+const commit = await sample(SAMPLES.keyspaces.commitImport.answer);
 const NOT_SENT = { ok: false, error: { reason: "TRANSIENT" } };
 
 interface Trap {

@@ -108,8 +108,8 @@ export function openChannel(address: string, options?: GrpcChannelOptions): Serv
 }
 
 /** The same value on every run. */
-export function sample<T>(arbitrary: fc.Arbitrary<T>, seed = 42): T {
-  const [value] = fc.sample(arbitrary, { numRuns: 1, seed });
+export async function sample<T>(arbitrary: fc.Arbitrary<T>, seed = 42): Promise<T> {
+  const [value] = await fc.sample(arbitrary, { numRuns: 1, seed });
   if (value === undefined) throw new Error("fast-check gave no sample");
   return value;
 }

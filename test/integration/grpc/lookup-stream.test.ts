@@ -16,7 +16,7 @@ import { rawCall } from "./raw-call.ts";
 
 type Answered = Result<api.LookupBatchAnswer, api.Refusal>;
 
-const { route } = sample(SAMPLES.directory.lookup.answer);
+const { route } = await sample(SAMPLES.directory.lookup.answer);
 const GATHERED = { gathersLookups: true };
 
 /** Each key has a route of its own, which carries the key as its range id. */

@@ -65,7 +65,9 @@ class Shard {
   }
 }
 
-const SAMPLE = sample(SAMPLES.cluster.getStatus.answer.filter(({ groups }) => groups.length > 0));
+const SAMPLE = await sample(
+  SAMPLES.cluster.getStatus.answer.filter(({ groups }) => groups.length > 0),
+);
 
 /** A status that tells a revision to make ids from, and no other servers. */
 const STATUS: api.ClusterStatus = {

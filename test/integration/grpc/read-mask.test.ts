@@ -65,7 +65,7 @@ test.each([
   ["keyspaces", "listKeyspaces", "keyspaces", "name", METHODS.keyspaces.listKeyspaces],
 ] as const)("%s.%s takes a mask, too", (service, method, field, path, row) => {
   const hasRecords = (page: unknown): boolean => (page as Record<string, []>)[field]?.length !== 0;
-  const page = sample(samplesOf(service, method).answer.filter(hasRecords)) as never;
+  const page = await sample(samplesOf(service, method).answer.filter(hasRecords)) as never;
   const request = messageIn(PUBLIC_PROTOS, "cadastre.v1.ListNodesRequest");
   const encoder = row.masker?.(request.serialize({ readMask: { paths: [path] } }));
   if (encoder?.ok !== true) throw new Error("the mask was not taken");

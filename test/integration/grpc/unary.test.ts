@@ -11,8 +11,8 @@ import { quietWindow } from "../../kit/processes/waiting.ts";
 import { COMMIT_IMPORT, LOOKUP, openChannel, sample, startHarness, until } from "./harness.ts";
 
 const CONTEXT = { timeoutMs: 5_000 };
-const lookupAnswer = sample(SAMPLES.directory.lookup.answer);
-const commitAnswer = sample(SAMPLES.keyspaces.commitImport.answer);
+const lookupAnswer = await sample(SAMPLES.directory.lookup.answer);
+const commitAnswer = await sample(SAMPLES.keyspaces.commitImport.answer);
 
 function rawClient(address: string): Client {
   return new Client(address, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
@@ -39,8 +39,8 @@ test.each(UNARY.map(({ service, method }) => ({ service, method })))(
   "$method: the request reaches its service and the answer comes back",
   async ({ service, method }) => {
     const samples = samplesOf(service, method);
-    const request = sample(samples.request);
-    const answer = sample(samples.answer);
+    const request = await sample(samples.request);
+    const answer = await sample(samples.answer);
     const received: unknown[] = [];
     const fake = (got: unknown): unknown => {
       received.push(got);
@@ -248,7 +248,7 @@ test("a full server refuses at once with a delay, and keeps slots for owners who
     { limits: { inFlightMax: 4, inFlightReserved: 2 } },
   );
   const { directory, ownership } = harness.channel().services;
-  const openSession = sample(SAMPLES.ownership.openSession.request);
+  const openSession = await sample(SAMPLES.ownership.openSession.request);
   const lookups = [directory.lookup(LOOKUP, CONTEXT), directory.lookup(LOOKUP, CONTEXT)];
   await until(() => started === 2);
   const refused = { ok: false, error: { reason: "OVERLOADED", retryAfterMs: 200 } };

@@ -206,7 +206,7 @@ async function refusalsFor(
   const refusals = new Map<NamedRow, Refusal>();
   reached.clear();
   for (const named of methodRows()) {
-    const [request] = fc.sample(samplesOf(named.service, named.method).request, {
+    const [request] = await fc.sample(samplesOf(named.service, named.method).request, {
       seed: 1,
       numRuns: 1,
     });
@@ -277,7 +277,7 @@ test("the JSON API keeps a scoped reader within its keyspaces", async () => {
 });
 
 test("a watch over HTTP ends when its token expires", async () => {
-  const [frame] = fc.sample(samplesOf("directory", "watch").answer, { seed: 1, numRuns: 1 });
+  const [frame] = await fc.sample(samplesOf("directory", "watch").answer, { seed: 1, numRuns: 1 });
   const watching = byMethod<ApiServices>(
     () =>
       async function* stream(_request: unknown, { signal }: { signal: AbortSignal }) {

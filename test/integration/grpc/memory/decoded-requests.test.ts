@@ -63,14 +63,15 @@ function chargeOfBytes(row: MethodRow<unknown, unknown>, bytes: Buffer): number 
   return chargeOf(valueOf(row.decodeRequest(bytes)));
 }
 
-const LARGE = methodRows().flatMap(({ method, row, service }) => {
-  const samples = fc.sample(samplesOf(service, method).request, { numRuns: 10, seed: 1 });
+const LARGE_BY_METHOD = methodRows().map(async ({ method, row, service }) => {
+  const samples = await fc.sample(samplesOf(service, method).request, { numRuns: 10, seed: 1 });
   const sized = samples
     .map((one) => inflate(row, one))
     .map((bytes) => ({ bytes, charge: chargeOfBytes(row, bytes) }));
   const { bytes, charge } = there(sized.toSorted((a, b) => b.charge - a.charge)[0]);
   return charge > 4 * SMALL_REQUEST_BYTES ? [{ bytes, method, row, service }] : [];
 });
+const LARGE = (await Promise.all(LARGE_BY_METHOD)).flat();
 
 test("the large requests include the batches, and no watch", () => {
   const batches = ["lookupBatch", "accept", "release", "renew"];
