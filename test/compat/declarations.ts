@@ -54,14 +54,13 @@ export function edited(
   return new Map([...declarations].map(([file, text]) => [file, edit(text, file)]));
 }
 
-/**
- * Release 0.4.0 made `WorkContext.partitions` required, and programs of 0.3.0 build a context
- * without it. Reading it gives the same type either way, so it is optional again.
- */
-export function loosenPartitions(text: string, file: string): string {
-  return file === "library/work/runs.d.ts"
-    ? text.replace("readonly partitions:", "readonly partitions?:")
-    : text;
+/** Every word of a build's user docs. A program that follows them uses no other export. */
+export function documentedNames({ root }: Build): ReadonlySet<string> {
+  const pages = readdirSync(path.join(root, "docs"), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && !entry.parentPath.includes("docs/internals"))
+    .map((entry) => path.join(entry.parentPath, entry.name));
+  const texts = [path.join(root, "README.md"), ...pages].map((file) => readFileSync(file, "utf8"));
+  return new Set(texts.join("\n").match(/\w+/g));
 }
 
 /** The names of the values and types of an entry point. */

@@ -39,7 +39,7 @@ const MODULES = [
 ];
 /** The releases that a held cluster can go back to. */
 const EARLIER = await Promise.all(
-  (["0.3.0", "0.4.0", "0.5.0"] as const).map(async (release) => {
+  (["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const).map(async (release) => {
     const build = await releasedBuild(release);
     const old = Object.assign(
       {},

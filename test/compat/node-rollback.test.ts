@@ -14,7 +14,13 @@ import * as level from "../../src/library/level/index.ts";
 import * as holdings from "../../src/library/replication/holdings/holdings.ts";
 import { openStore } from "../../src/library/replication/store/open-store.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
-import { moduleOf, type Release, releasedBuild, TODAY } from "../kit/processes/builds.ts";
+import {
+  LAST_RELEASE,
+  moduleOf,
+  type Release,
+  releasedBuild,
+  TODAY,
+} from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
 import { RealCluster } from "../kit/processes/cluster.ts";
 import { NodeGroup } from "../kit/processes/nodes.ts";
@@ -25,6 +31,7 @@ import {
   COUNTERS_DATA,
   COUNTERS_DATA_0_4,
   COUNTERS_DATA_0_5,
+  COUNTERS_DATA_0_6,
   repeated,
   SOLE,
   throughRoutes,
@@ -41,6 +48,7 @@ const RECORDED = [
   ["0.3.0", COUNTERS_DATA],
   ["0.4.0", COUNTERS_DATA_0_4],
   ["0.5.0", COUNTERS_DATA_0_5],
+  ["0.6.0", COUNTERS_DATA_0_6],
 ] as const;
 
 async function openNodeDataWith(release: Release, dir: string): Promise<nodeData.NodeData> {
@@ -153,7 +161,7 @@ test("a store with an identity goes back to 0.4.0, and is its node's own afterwa
 });
 
 // Whole nodes run here, so the directory has every record that today's library writes in service.
-test("a node that today's library has started goes back to 0.5.0, and forward again", async () => {
+test("a node that today's library has started goes back to the last release, and forward again", async () => {
   const cluster = await RealCluster.start(1);
   const cadastre = connect(cluster.endpoints, { timeoutMs: WAIT_MS });
   onTestFinished(() => cadastre.close());
@@ -163,7 +171,7 @@ test("a node that today's library has started goes back to 0.5.0, and forward ag
   const counters = new Counters();
   const send = throughRoutes(await cadastre.routes(SOLE));
   await counters.incrementEach(send);
-  const last = await releasedBuild("0.5.0");
+  const last = await releasedBuild(LAST_RELEASE);
   for (const build of [last, TODAY, last]) {
     await nodes.stop("a", "SIGKILL");
     await nodes.start("a", build);

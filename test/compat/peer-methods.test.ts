@@ -22,7 +22,7 @@ const CALLER = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };
 const AT = { keyspace: "a", key: utf8ToBytes("x") };
 const CALLERS = ["today's server", "a released server"];
-const CASES = (["0.3.0", "0.4.0", "0.5.0"] as const).flatMap((release) =>
+const CASES = (["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const).flatMap((release) =>
   CALLERS.map((caller) => [release, caller] as const),
 );
 

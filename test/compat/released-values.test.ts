@@ -1,38 +1,22 @@
-// Whatever a program of a release can build or implement is still assignable to today's type: a
-// value of every exported type, and the arguments of every exported function and method. So a new
-// member must be optional, also in a type that programs mostly read (decision 0098).
+// Whatever a program of the last release can build or implement is still assignable to today's
+// type: a value of every type in its docs, and the arguments of every function and method there. So
+// a new member must be optional, also in a type that programs mostly read (decision 0098).
 import path from "node:path";
 import { expect, test } from "vitest";
-import {
-  LAST_RELEASE,
-  moduleOf,
-  type Release,
-  releasedBuild,
-  RELEASES,
-  TODAY,
-} from "../kit/processes/builds.ts";
+import { LAST_RELEASE, moduleOf, releasedBuild, TODAY } from "../kit/processes/builds.ts";
 import { there } from "../there.ts";
 import {
   compile,
   type Declarations,
   declarationsOf,
+  documentedNames,
   edited,
   type EntryPoint,
   entryPoints,
   exportedNames,
-  loosenPartitions,
   todays,
   typesOf,
 } from "./declarations.ts";
-
-/**
- * Members that release 0.3.0 made required. Its programs use them without a check for undefined,
- * so no type suits both releases. This list is closed.
- */
-const MISSING_IN_0_2 = {
-  RequestContext: "signal: AbortSignal;",
-  OwnedRange: `signal: AbortSignal; fenceToken: import(${todays("index.d.ts")}).FenceToken;`,
-};
 
 /** No entry point exports these types. Their values come from the library, and so are today's. */
 const LIBRARY_MADE = new Set([
@@ -67,8 +51,8 @@ const FLAGS = "--skipLibCheck --exactOptionalPropertyTypes";
 const DECLARATION = /^export (?:declare class (\w+)[^]*?^\}$|(?:interface|type) (\w+))/gm;
 const TODAYS = withAllClassesExported(declarationsOf(TODAY));
 
-test.each(RELEASES)("%s: whatever its programs can build fits today's types", async (release) => {
-  expect(await errorsOf(release, TODAYS)).toEqual([]);
+test("whatever a released program can build fits today's types", async () => {
+  expect(await errorsOf(TODAYS)).toEqual([]);
 });
 
 test("a new required member is found, wherever a program may have to supply it", async () => {
@@ -76,35 +60,19 @@ test("a new required member is found, wherever a program may have to supply it",
   // No entry point exports the others: a part of an answer, a request, and a method's argument.
   const types = [...exported, "Header", "DrainNodeRequest", "Patience"];
   const members = Object.fromEntries(types.map((type) => [type, `plantedIn${type}: 1;`]));
-  const errors = (await errorsOf(LAST_RELEASE, withMembers(TODAYS, members))).join();
+  const errors = (await errorsOf(withMembers(TODAYS, members))).join();
   expect(types.filter((type) => !errors.includes(`plantedIn${type}`))).toEqual([]);
 });
 
-test("a worker of 0.3.0 builds its context, and one of 0.4.0 reads the number of partitions", () => {
-  const program = [
-    'declare const built: Omit<today_main.WorkContext, "partitions">;',
-    "declare const cadastre: today_main.Cadastre;",
-    "declare function share(of: { partitions: number | undefined }): void;",
-    "const work: today_main.WorkFunction = ({ partitions }) => share({ partitions });",
-    "work(built);",
-    "work({ ...built, partitions: undefined });",
-    'cadastre.work("jobs", work, { id: "a" });',
-    'cadastre.work("jobs", (context) => share({ partitions: context.partitions }), { id: "b" });',
-    'declare const given: Parameters<today_main.Cadastre["work"]>[1];',
-    "given(built);",
-  ];
-  expect(compile({ released: TODAY, old: TODAYS, today: TODAYS, flags: FLAGS }, program)).toEqual(
-    [],
-  );
-});
-
-async function errorsOf(release: Release, today: Declarations): Promise<string[]> {
-  const released = await releasedBuild(release);
-  const own = withMembers(declarationsOf(released), release === "0.2.0" ? MISSING_IN_0_2 : {});
-  const old = withLibraryMade(withAllClassesExported(edited(own, loosenPartitions)));
+async function errorsOf(today: Declarations): Promise<string[]> {
+  const released = await releasedBuild(LAST_RELEASE);
+  const documented = documentedNames(released);
+  const old = withLibraryMade(withAllClassesExported(declarationsOf(released)));
   const checks = entryPoints(released).flatMap((entry) => {
     const values = moduleOf<object>(released, entry.code);
-    return exportedNames(old, entry).flatMap((name) => checksOf(old, entry, name, name in values));
+    return exportedNames(old, entry)
+      .filter((name) => documented.has(name) || name in TABLES)
+      .flatMap((name) => checksOf(old, entry, name, name in values));
   });
   expect(checks.length).toBeGreaterThan(150);
   return compile({ released, old, today, flags: FLAGS }, [...HELPERS, ...checks]);

@@ -65,17 +65,19 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/directory/server src/library/fence src/library/replication`,
     tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade
       integration/upgrade/rollback integration/upgrade/older-rollback compat/split-cluster
-      integration/upgrade/rollback-to-0-4 integration/compat/other-libraries`,
+      integration/upgrade/rollback-to-0-4 integration/upgrade/rollback-to-0-5
+      integration/compat/other-libraries`,
   },
   {
     sources: `src/common/disk src/directory/server src/library/fence src/library/level
       src/library/node src/library/replication`,
-    tests: "integration/upgrade/older-level-upgrade integration/upgrade/level-upgrade-from-0-4",
+    tests: `integration/upgrade/older-level-upgrade integration/upgrade/level-upgrade-from-0-4
+      integration/upgrade/level-upgrade-from-0-5`,
   },
   {
     sources: `src/common/disk src/directory/backup src/directory/machine src/directory/storage
       src/library/fence src/library/level src/library/node src/library/replication src/cli/archive`,
-    tests: "compat/replicated/older-data",
+    tests: "compat/replicated/older-data compat/replicated/data-of-0-5",
   },
   {
     sources: "src/directory/fanout src/directory/router src/directory/server/features/watch",

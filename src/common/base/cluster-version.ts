@@ -26,7 +26,7 @@ export const LINEAGE_VERSION = 7;
 export const LATE_NODES_VERSION = 7;
 export const KEYSPACE_FIELDS_VERSION = 7;
 export const OWN_TOOL_VERSION = 7;
-/** The highest that this program supports. */
+/** The highest that this program supports. It is released, so anything new needs the next one. */
 export const SUPPORTED_VERSION: number = LINEAGE_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */

@@ -20,8 +20,11 @@ export const COUNTERS_DATA: string = fileURLToPath(new URL("data", import.meta.u
 export const COUNTERS_DATA_0_4: string = `${COUNTERS_DATA}-0.4.0`;
 /** The same with release 0.5.0, which adds store ids and the token of a Heartbeat node. */
 export const COUNTERS_DATA_0_5: string = `${COUNTERS_DATA}-0.5.0`;
-/** The address is part of the data. On its own port, 0.5.0 can be tested beside the others. */
+/** The same with release 0.6.0, which adds lineages, and has a token of the second form. */
+export const COUNTERS_DATA_0_6: string = `${COUNTERS_DATA}-0.6.0`;
+/** The address is part of the data. On their own ports, these can be tested beside the others. */
 export const BASE_PORT_0_5 = 9_600;
+export const BASE_PORT_0_6 = 9_700;
 /** A keyspace of counters without replicas. Each node has the only copy of one range. */
 export const SOLE = "sole";
 export const COUNTER_KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `k${at}`);

@@ -5,7 +5,7 @@
  * there is an export archive. From 0.5.0 on, there is a Heartbeat token. The committed data must
  * keep opening, so never run this to make a failing test pass:
  *
- *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts 0.5.0
+ *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts 0.6.0
  */
 
 import path from "node:path";
@@ -21,11 +21,13 @@ import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../replicated/nodes.ts";
 import { killAndSave } from "../replicated/recording.ts";
 import {
   BASE_PORT_0_5,
+  BASE_PORT_0_6,
   counterNode,
   Counters,
   COUNTERS_DATA,
   COUNTERS_DATA_0_4,
   COUNTERS_DATA_0_5,
+  COUNTERS_DATA_0_6,
   type Increment,
   type Recorded,
   SOLE,
@@ -41,14 +43,19 @@ const TARGETS: Partial<Record<Release, string>> = {
   "0.3.0": COUNTERS_DATA,
   "0.4.0": COUNTERS_DATA_0_4,
   "0.5.0": COUNTERS_DATA_0_5,
+  "0.6.0": COUNTERS_DATA_0_6,
+};
+const BASE_PORTS: Partial<Record<Release, number>> = {
+  "0.5.0": BASE_PORT_0_5,
+  "0.6.0": BASE_PORT_0_6,
 };
 
 const [release = ""] = process.argv.slice(2);
 const target = isRelease(release) ? TARGETS[release] : undefined;
 if (!isRelease(release) || target === undefined)
   throw new Error(`give a release: ${Object.keys(TARGETS).join(", ")}`);
-const hasHeartbeat = release === "0.5.0";
-const basePort = hasHeartbeat ? BASE_PORT_0_5 : BASE_PORT;
+const hasHeartbeat = release !== "0.3.0" && release !== "0.4.0";
+const basePort = BASE_PORTS[release] ?? BASE_PORT;
 const isExtended = release !== "0.3.0";
 if (isExtended) process.env["COUNTERS_LOG_BYTES"] = "4096";
 const build = await releasedBuild(release);

@@ -3,6 +3,8 @@
 import { cpSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { hexToBytes } from "../../../src/common/base/bytes.ts";
+import { decodeToken } from "../../../src/directory/server/features/heartbeat/token.ts";
 import * as library from "../../../src/index.ts";
 import { connect } from "../../../src/library/client/grpc/index.ts";
 import type { Client } from "../../../src/library/client/index.ts";
@@ -11,6 +13,7 @@ import { TODAY } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { NodeGroup } from "../../kit/processes/nodes.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
+import { there } from "../../there.ts";
 import {
   counterNode,
   Counters,
@@ -22,7 +25,7 @@ import {
   throughGateway,
   throughRoutes,
 } from "../counters/counters.ts";
-import { HEARTBEAT_NODE_ID } from "../counters/heartbeat.ts";
+import { HEARTBEAT_NODE_ID, resumeToken } from "../counters/heartbeat.ts";
 import { DevCluster } from "../dev-cluster.ts";
 import { toJson } from "../stored-contents.ts";
 import { clusterContents, DATA, type Expected, ONE_SERVER } from "./contents.ts";
@@ -87,6 +90,19 @@ export function testArchive(data: string): void {
     await cluster.must("data import loaded --from", path.join(data, "export"));
     const counters = new Counters(expectedIn<Recorded>(data).increments);
     expect(await counters.faults(throughRoutes(await cadastre.routes("loaded")))).toEqual([]);
+  });
+}
+
+export function testToken(recording: Recording, form: number): void {
+  test(`a Heartbeat node goes on with its token of form ${form}, and does not register again`, async () => {
+    const hex = there(expectedIn<Recorded>(recording.data).token);
+    const recorded = there(decodeToken(hexToBytes(hex)));
+    expect(hexToBytes(hex)[0]).toBe(form);
+    expect(recorded.cursors).toHaveLength(1);
+    const { cluster } = await open(recording, "dev", []);
+    const next = there(decodeToken(await resumeToken(there(cluster.endpoints[0]), hex)));
+    expect(next.incarnation).toBe(recorded.incarnation);
+    expect(next.cursors[0]?.sequence).toBeGreaterThan(there(recorded.cursors[0]).sequence);
   });
 }
 

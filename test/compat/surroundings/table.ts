@@ -28,10 +28,6 @@ export interface Surroundings {
 const WHILE_FAKED = ["reads", "write", "level", "forwarding", "late upload", "WebSocket"] as const;
 const MAIN = ["node", "main.mjs"];
 const VITEST = path.join(ROOT, "node_modules/vitest/vitest.mjs");
-const HANGS = /^it hangs$/;
-const KEEPS_RUNNING = /^it keeps running$/;
-const NO_SYNC = /Method not implemented/;
-const TIMER_FAULTS = { "0.5.0": Object.fromEntries(WHILE_FAKED.map((name) => [name, HANGS])) };
 /** The first requests load the map and take the leases, for which the timers must run. */
 const FAKED: readonly CheckName[] = [
   "request",
@@ -40,15 +36,13 @@ const FAKED: readonly CheckName[] = [
   "fake timers",
   ...WHILE_FAKED,
 ];
-/** Node 20 itself crashes when a program without WebAssembly touches the global `Response`. */
+/** Node itself may crash when a program without WebAssembly touches the global `Response`. */
 const WITHOUT_RESPONSE: readonly CheckName[] = [
   "request",
   "forwarding",
   "late upload",
   "WebSocket",
 ];
-/** Each undici has a parser in WebAssembly. Before Node 26, 16 GB hold the memory of only one. */
-const FITS_ONE_PARSER = Number.parseInt(process.versions.node) < 26;
 const ALL_STOP = { serve: "stops", dev: "stops", sidecar: "stops" } as const;
 
 export const SURROUNDINGS: readonly Surroundings[] = [
@@ -59,29 +53,24 @@ export const SURROUNDINGS: readonly Surroundings[] = [
     installer: "yarn",
     by: ["yarn", "exec"],
     steps: [application(), commands],
-    faults: { "0.5.0": { start: NO_SYNC, dev: NO_SYNC, sidecar: /watchdog.*memory/ } },
   },
   {
     name: "node:test with fake timers",
     steps: [application(["node", "--test", "in-node-test.mjs"], FAKED)],
-    faults: TIMER_FAULTS,
   },
   {
     name: "Vitest with fake timers",
     steps: [application(["node", VITEST, "run", "--config=vitest.config.cjs"], FAKED)],
-    faults: TIMER_FAULTS,
   },
   {
     name: "Jest with fake timers",
     steps: [
       application(["jest", "--testRegex=in-jest.cjs", "--testTimeout=600000", "--no-cache"], FAKED),
     ],
-    faults: TIMER_FAULTS,
   },
   {
     name: "nock for another host",
     steps: [application(["node", "--require", path.join(TOOLS, "nock.cjs"), "main.mjs"])],
-    faults: { "0.5.0": { "late upload": HANGS, WebSocket: HANGS } },
   },
   {
     name: "OpenTelemetry",
@@ -96,15 +85,11 @@ export const SURROUNDINGS: readonly Surroundings[] = [
     name: "16 GB of address space, with the global fetch first",
     by: limitedTo("-v 16000000"),
     steps: [application(MAIN, ["global fetch", ...USUAL_CHECKS]), commands],
-    faults: FITS_ONE_PARSER ? { "0.5.0": { reuse: /expected 6 to be less/ } } : {},
   },
   {
     name: "16 GB of address space, with the global fetch last",
     by: limitedTo("-v 16000000"),
     steps: [application(MAIN, ["global fetch after routes.fetch", ...USUAL_CHECKS])],
-    faults: FITS_ONE_PARSER
-      ? { "0.5.0": { "global fetch after routes.fetch": /Out of memory/ } }
-      : {},
   },
   {
     name: "4 GB of address space",
@@ -126,7 +111,6 @@ export const SURROUNDINGS: readonly Surroundings[] = [
   {
     name: "a pipe in a terminal that is closed",
     steps: [closedTerminal("COMMAND 2>&1 | tee LOG", ALL_STOP)],
-    faults: { "0.5.0": { serve: KEEPS_RUNNING, sidecar: KEEPS_RUNNING } },
   },
   {
     name: "nohup in a terminal that is closed",

@@ -3,7 +3,7 @@
 import { renameSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
-import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
+import { BINARY, LAST_OF_OLDER_VERSION, releasedBuild } from "../../kit/processes/builds.ts";
 import { outputOf, type Running } from "../../kit/processes/child.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
@@ -107,7 +107,7 @@ test("mistakes in removing and replacing servers", LONG, async () => {
 });
 
 test("a roll-back after the version has risen, and settings that cannot change", LONG, async () => {
-  const { binary } = await releasedBuild(LAST_RELEASE);
+  const { binary } = await releasedBuild(LAST_OF_OLDER_VERSION);
   const { servers, untilStatus } = await started({ binary });
   await servers.restartEach((server) => (server.binary = BINARY));
   await untilStatus(new RegExp(`cluster version ${SUPPORTED_VERSION}\n`));

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
 import {
   CLUSTER_VERSIONS,
-  LAST_RELEASE,
+  LAST_OF_OLDER_VERSION,
   releasedBuild,
   TODAY,
 } from "../../kit/processes/builds.ts";
@@ -14,7 +14,8 @@ import { manualCommand, manualVariable } from "./manual.ts";
 import { CONFIG_FILE, type Server } from "./servers.ts";
 
 test("a cluster is upgraded, rolled back, and upgraded for good", LONG, async () => {
-  const released = await releasedBuild(LAST_RELEASE);
+  const released = await releasedBuild(LAST_OF_OLDER_VERSION);
+  const oldVersion = CLUSTER_VERSIONS[LAST_OF_OLDER_VERSION];
   const drill = await Drill.start({ build: released });
   const { applications, servers } = drill;
   const restartWith = (what: string, change: Partial<Server>) =>
@@ -24,7 +25,7 @@ test("a cluster is upgraded, rolled back, and upgraded for good", LONG, async ()
   const held = { binary: TODAY.binary, env: manualVariable("CADASTRE_MAX_CLUSTER_VERSION") };
   await restartWith("upgrade the servers", held);
   expect(await servers.must("status")).toContain(
-    `version ${CLUSTER_VERSIONS[LAST_RELEASE]} (held by maxClusterVersion on server 1, 2, 3)`,
+    `version ${oldVersion} (held by maxClusterVersion on server 1, 2, 3)`,
   );
   await restartWith("roll back", { binary: released.binary });
   await restartWith("upgrade the servers again", held);

@@ -220,7 +220,7 @@ async function sortsErrors(command: Command): Promise<void> {
   const site = new Site(command, cluster);
   await site.createKeyspace();
   let calls = 0;
-  const old = http2.createServer().on("stream", (stream: ServerHttp2Stream) => {
+  const old = http2.createServer().on("stream", (stream: http2.ServerHttp2Stream) => {
     calls++;
     stream.on("error", () => {});
     stream.respond({ "content-type": "application/grpc", "grpc-status": 12 }, { endStream: true });

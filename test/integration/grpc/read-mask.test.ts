@@ -63,9 +63,9 @@ test.each([
 test.each([
   ["directory", "listNodes", "nodes", "zone", METHODS.directory.listNodes],
   ["keyspaces", "listKeyspaces", "keyspaces", "name", METHODS.keyspaces.listKeyspaces],
-] as const)("%s.%s takes a mask, too", (service, method, field, path, row) => {
+] as const)("%s.%s takes a mask, too", async (service, method, field, path, row) => {
   const hasRecords = (page: unknown): boolean => (page as Record<string, []>)[field]?.length !== 0;
-  const page = await sample(samplesOf(service, method).answer.filter(hasRecords)) as never;
+  const page = (await sample(samplesOf(service, method).answer.filter(hasRecords))) as never;
   const request = messageIn(PUBLIC_PROTOS, "cadastre.v1.ListNodesRequest");
   const encoder = row.masker?.(request.serialize({ readMask: { paths: [path] } }));
   if (encoder?.ok !== true) throw new Error("the mask was not taken");

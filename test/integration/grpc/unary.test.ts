@@ -60,7 +60,7 @@ test("a refusal arrives whole, descriptors and delay included", async () => {
   const sent = refusal("STALE_EPOCH", "the epoch is 7; refresh the range", {
     metadata: { epoch: "7" },
     retryAfterMs: 30,
-    descriptors: [sample(SAMPLES.directory.lookup.answer).route.descriptor],
+    descriptors: [lookupAnswer.route.descriptor],
   });
   const { channel } = await startHarness({ directory: { lookup: async () => failed(sent) } });
   expect(await channel().services.directory.lookup(LOOKUP, CONTEXT)).toEqual(failed(sent));

@@ -28,6 +28,9 @@ const STEP_MS = 300_000;
 export async function testRollback(release: Release): Promise<void> {
   const released = await releasedBuild(release);
   const oldVersion = CLUSTER_VERSIONS[release];
+  /** A server that is held at its own highest version holds nothing back. */
+  const heldBy = (ids: string): string =>
+    oldVersion < SUPPORTED_VERSION ? ` (held by maxClusterVersion on server ${ids})` : "\n";
   let binary = released.binary;
   let hold = "";
   const cluster = await RealCluster.prepare(3, CONFIG, {
@@ -114,7 +117,7 @@ export async function testRollback(release: Release): Promise<void> {
     await untilSnapshots();
     await newCli.must("backup save", at("held.backup"));
     expect(await newCli.must("status")).toContain(
-      `cluster version ${oldVersion} (held by maxClusterVersion on server 1, 2, 3)`,
+      `cluster version ${oldVersion}${heldBy("1, 2, 3")}`,
     );
     if (release !== "0.3.0") return;
     const refused = await newCli.run("keyspace update padding --replicas 1");
@@ -140,9 +143,7 @@ export async function testRollback(release: Release): Promise<void> {
       await restart(1);
       hold = "";
       await restart(2, 3);
-      expect(await newCli.must("status")).toContain(
-        `${oldVersion} (held by maxClusterVersion on server 1)`,
-      );
+      expect(await newCli.must("status")).toContain(`${oldVersion}${heldBy("1")}`);
       await restart(1);
       await untilVersion(SUPPORTED_VERSION);
       await newCli.must("keyspace update padding --replicas 1");

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { tmpdir, userInfo } from "node:os";
@@ -17,16 +17,19 @@ import type * as fence from "../../../src/library/fence/index.ts";
 import { outputOf, start, startProgram } from "./child.ts";
 import { modulePath } from "./module-path.ts";
 
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const;
 export type Release = (typeof RELEASES)[number];
 /** The release that mixed clusters and benchmarks run beside this build. */
-export const LAST_RELEASE: Release = "0.5.0";
+export const LAST_RELEASE: Release = "0.6.0";
+/** The last release whose cluster version is below today's. */
+export const LAST_OF_OLDER_VERSION: Release = "0.5.0";
 export const COMMITS: Readonly<Record<Release, string>> = {
   "0.1.0": "87d69fa",
   "0.2.0": "951a730f",
   "0.3.0": "05d33e7a",
   "0.4.0": "e63f5afb",
   "0.5.0": "38d03867",
+  "0.6.0": "91e3da7d",
 };
 /** The highest cluster version that each release supports. */
 export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
@@ -35,15 +38,17 @@ export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
   "0.3.0": 4,
   "0.4.0": 5,
   "0.5.0": 6,
+  "0.6.0": 7,
 };
 /** The script that bundles a release. Earlier releases ran the compiler's output. */
 const BUNDLERS: Readonly<Partial<Record<Release, string>>> = {
   "0.4.0": "src/cli/bundle.mjs",
   "0.5.0": ".ci/bundle.mjs",
+  "0.6.0": ".ci/bundle.mjs",
 };
 
 export interface Build {
-  /** Holds package.json, dist, proto and src. */
+  /** Holds package.json, dist, proto, src and the docs. */
   readonly root: string;
   /** The `cadastre` binary, to be run with Node. */
   readonly binary: string;
@@ -66,8 +71,10 @@ export function buildAt(root: string): Build {
 /** Builds the release, unless an earlier run has. Several test processes may call it at once. */
 export async function releasedBuild(release: Release): Promise<Build> {
   const commit = COMMITS[release];
-  // The cached folder links to this checkout's node_modules, so each checkout has its own.
-  const checkout = createHash("sha256").update(`${userInfo().uid}:${ROOT}`).digest("hex");
+  // The cached folder links to this checkout's node_modules, so each checkout has its own. A
+  // change to the steps in this file makes a new one, too.
+  const steps = readFileSync(fileURLToPath(import.meta.url), "utf8");
+  const checkout = createHash("sha256").update(`${userInfo().uid}:${ROOT}:${steps}`).digest("hex");
   const root = path.join(tmpdir(), `cadastre-${commit}-${checkout.slice(0, 12)}`);
   if (existsSync(path.join(root, "dist/cli/main.js"))) return buildAt(root);
   const draft = await mkdtemp(`${root}-`);
@@ -105,7 +112,7 @@ async function addOlderPackages(root: string): Promise<void> {
 
 async function extractRelease(commit: string, folder: string): Promise<void> {
   const archive = path.join(folder, "release.tar");
-  const files = ["package.json", "tsconfig.json", ".ci", "proto", "src"];
+  const files = ["package.json", "tsconfig.json", ".ci", "proto", "src", "README.md", "docs"];
   const words = ["archive", "--output", archive, commit, ...files];
   await outputOf(startProgram("git", words, { cwd: ROOT })).catch((cause: unknown) => {
     const remedy = "these tests need git and a full clone (git fetch --unshallow)";
