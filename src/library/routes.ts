@@ -66,8 +66,8 @@ import {
 } from "./routes-options.ts";
 import { RunningHandler } from "./running-handler.ts";
 
-const IGNORED_ID =
-  "a routed HTTP request ignores the header cadastre-operation; pass the option operationId";
+const ID_IN_HEADER =
+  "a routed write takes no id from the header cadastre-operation; pass the option operationId";
 const NO_STREAM = "routes.request ignores the option stream; call routes.fetch";
 
 /** Twice the default lease, so that a request outlasts a failover. */
@@ -267,10 +267,10 @@ export class Routes {
     warnOfFetchOptions(options, this.#host.log);
     const request = plainRequest(options) ?? (await prepareRequest(options));
     const { headers } = request;
-    if (options.operationId === undefined && headers["cadastre-operation"] !== undefined) {
-      warnOfIgnored(IGNORED_ID, this.#host.log);
-    }
     const isRead = isReadMethod(request.method);
+    // A handler may pass on the headers of its own request, whose id is not meant for this one.
+    const hasOwnId = "cadastre-operation" in headers && !("cadastre-epoch" in headers);
+    if (hasOwnId && !isRead && options.operationId === undefined) throw new TypeError(ID_IN_HEADER);
     const facts = {
       headerAgeMs: ageIn(headers),
       isRead,

@@ -14,7 +14,6 @@ import {
 import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";
 import { latch } from "../kit/virtual/time.ts";
 import { LEASE_MS, World } from "../kit/virtual/world.ts";
-import { processWarnings } from "../warnings.ts";
 
 type Handler = HttpHandler<{ method?: string | undefined; url?: string | undefined }>;
 type Serve = (node: StorageNode, handler: Handler, options?: HttpOptions) => Promise<unknown>;
@@ -160,12 +159,15 @@ test.each([{ operationAgeMs: 90_000 }, { headers: { "Cadastre-Age": "90000" } }]
   },
 );
 
-test("an operation id in a header of routes.fetch gets a warning", async () => {
-  const [{ world, node }, warnings] = [await World.withNode(), processWarnings()];
-  node.http(() => ({}));
+test("a write with its operation id in a header is refused, unless that is a copied claim", async () => {
+  const { world, node } = await World.withNode();
+  node.http(({ operationId }) => operationId);
   const routes = await world.cadastre.routes("kv");
-  await routes.fetch("apple", { headers: { "cadastre-operation": "op" } });
-  expect(warnings).toEqual([expect.stringContaining("pass the option operationId")]);
+  const post = (headers: Record<string, string>) =>
+    routes.request("apple", { method: "POST", headers });
+  await expect(post({ "cadastre-operation": "op" })).rejects.toThrow("pass the option operationId");
+  const { body } = await post({ "cadastre-operation": "op", "cadastre-epoch": "1" });
+  expect(String(body)).toMatch(/^client-/);
 });
 
 test("a handler that outlasts several attempts runs once", async () => {

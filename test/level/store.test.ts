@@ -76,24 +76,33 @@ test("a hashed key is stored behind its position once, whoever has hashed it", a
   });
 });
 
-test.each([true, false])("a second write voids the receipt (same batch: %s)", async (isSame) => {
-  const store = await open();
-  const context = at("a", { receiptId: "one" });
-  const first = store.put(context, "1");
-  if (!isSame) await first;
-  await expect(store.put(context, "2")).rejects.toThrow("only once");
-  await expect(store.put(context, "3")).rejects.toThrow("only once");
-  expect((await store.receipt("one"))?.result).toHaveLength(0);
-  expect(String(await store.get(context))).toBe("1");
-});
+test.each([true, false])(
+  "a second write takes the result back (same batch: %s)",
+  async (isSame) => {
+    const store = await open();
+    const context = at("a", { receiptId: "one" });
+    const first = store.put(context, "1");
+    if (!isSame) await first;
+    await expect(store.put(context, "2")).rejects.toThrow("only once");
+    await expect(store.put(context, "3")).rejects.toThrow("only once");
+    expect((await store.receipt("one"))?.result).toEqual(Buffer.of(0));
+    expect(String(await store.get(context))).toBe("1");
+  },
+);
 
-test("a GET cannot write, and a handler that writes twice never succeeds", async () => {
+test("a GET cannot write, and a handler that writes twice is not run again", async () => {
   const { kv, node, store, warnings } = await served();
   node.http((context) => store.put(context, "1").then(() => store.put(context, "2")));
-  for (const method of ["GET", "PUT", "PUT"]) {
+  for (const method of ["GET", "PUT"]) {
     expect((await kv.fetch("apple", { method, operationId: "one" })).status).toBe(500);
   }
-  expect(warnings.join()).toMatch(/read-only request.*only once.*only once/);
+  await expect(kv.fetch("apple", { method: "PUT", operationId: "one" })).rejects.toMatchObject({
+    refusal: { reason: "EXPIRED_ID", metadata: { cause: "partial" } },
+  });
+  expect(warnings).toEqual([
+    expect.stringMatching(/read-only/),
+    expect.stringMatching(/only once/),
+  ]);
 });
 
 test("putAll is one change with one receipt", async () => {

@@ -66,7 +66,8 @@ node.on("lost", async ({ span }) => {
 });
 
 const app = express();
-const sharding = node.middleware({ keyspace: "notes", key: "/tenants/:key" });
+// `addNote` records operation ids, so it may get a POST again.
+const sharding = node.middleware({ keyspace: "notes", key: "/tenants/:key", repeatable: true });
 app.use(sharding, express.text({ type: () => true }));
 
 /** Wraps a route that uses the tenant of its request. */
@@ -93,6 +94,9 @@ async function addNote(tenant, epoch, { body, cadastre: { operationId } }, respo
   // The operation id is unique in the table, so a repeated request adds no second note.
   const insert = "INSERT OR IGNORE INTO notes (operation, text) VALUES (?, ?)";
   await tenant.write(epoch, insert, [operationId, body]);
+  const select = "SELECT text FROM notes WHERE operation = ?";
+  const [{ text }] = await tenant.read(epoch, select, [operationId]);
+  if (text !== body) return response.status(409).send("this operation id has another note\n");
   response.sendStatus(201);
 }
 

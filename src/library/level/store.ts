@@ -5,6 +5,7 @@
 
 import { checkLimits } from "../errors.ts";
 import { nextHeaders } from "../http/scan.ts";
+import { partialReceipt } from "../node/moving/receipts.ts";
 import { lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
 import type { RequestContext } from "../node/request.ts";
 import { type Writer, WRITERS } from "../node/writer.ts";
@@ -12,7 +13,7 @@ import { RunningHandler } from "../running-handler.ts";
 import { compareBytes } from "../../common/base/bytes.ts";
 import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
 import type { EpochMemory } from "../fence/index.ts";
-import { type Change, isVoid, namespaceOf, voidReceipt } from "../replication/range-mover.ts";
+import { type Change, isVoid, namespaceOf } from "../replication/range-mover.ts";
 import { Database } from "./database.ts";
 import { loadEpochs } from "./epochs.ts";
 import { type Batch, GroupCommit, type Job } from "./group-commit.ts";
@@ -37,7 +38,6 @@ const LOG_BYTES = 32 * 1024 * 1024;
 const RETENTION_MS = 300_000;
 const BATCH_BYTES = 4 * 1024 * 1024;
 const SCAN_BYTES = 4 * 1024 * 1024;
-const VOIDED_MAX = 10_000;
 
 /** A string is stored as UTF-8. Do not modify bytes until their write has resolved. */
 export type Value = string | Uint8Array;
@@ -121,8 +121,6 @@ export class LevelStore extends LevelMover {
   readonly epochs: EpochMemory;
   readonly #database: Database;
   readonly #commits: GroupCommit;
-  /** Receipt ids of operations that wrote twice. A third write must not pass for a first one. */
-  readonly #voided = new Set<string>();
   readonly #turns = new Turns();
   /** The last write to each row that is queued or being synced. */
   readonly #writing = new Map<string, Promise<void>>();
@@ -327,9 +325,7 @@ export class LevelStore extends LevelMover {
     const { entries, namespace, receipt } = change;
     if (receipt !== undefined && this.#hasWritten(batch, receipt.id)) {
       // The first write's receipt would tell a repeat that the whole operation had succeeded.
-      batch.log({ namespace, entries: [], receipt: voidReceipt(receipt) });
-      if (this.#voided.size >= VOIDED_MAX) this.#voided.clear();
-      this.#voided.add(receipt.id);
+      batch.log({ namespace, entries: [], receipt: partialReceipt(receipt) });
       throw new Error("an operation can write only once; write all its keys with one putAll");
     }
     entries.forEach(({ value }, at) => batch.set(names[at] as string, value && toStored(value)));
@@ -338,7 +334,7 @@ export class LevelStore extends LevelMover {
 
   #hasWritten(batch: Batch, id: string): boolean {
     const isLogged = !isVoid(this.#database.log.receipt(id));
-    return isLogged || batch.receiptIds.has(id) || this.#voided.has(id);
+    return isLogged || batch.receiptIds.has(id);
   }
 }
 

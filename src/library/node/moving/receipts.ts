@@ -25,6 +25,8 @@ import { WRITERS } from "../writer.ts";
 
 /** The first 18 bytes of the digest. Every release must derive the same id. */
 const ID_CHARS = 24;
+/** No value is so short in V8's serialization, so an earlier release fails the repeat too. */
+const PARTIAL = Buffer.of(0);
 
 /**
  * The receipt to store with a handler's write. `result` is what the handler is going to return, and
@@ -45,6 +47,11 @@ export function receiptWith(context: RequestContext, value: Buffer): Receipt | u
   if (caller === "" && bodyDigest === undefined) return { id, key, result: value };
   const trailer = withLength(caller) + (bodyDigest === undefined ? "" : withLength(bodyDigest));
   return { id, key, result: Buffer.concat([value, Buffer.from(trailer, "latin1")]) };
+}
+
+/** Replaces the receipt of an operation that has made one write and failed at a second. */
+export function partialReceipt({ id, key }: Receipt): Receipt {
+  return { id, key, result: PARTIAL };
 }
 
 function withLength(text: string): string {
@@ -105,6 +112,10 @@ function checkAge(reachMs: number, ageMs: number): void {
 }
 
 function resultFor({ bodyDigest, caller }: RequestContext, { result }: Receipt): unknown {
+  if (PARTIAL.equals(result)) {
+    const message = "an earlier attempt wrote once, and failed at a second write; read the data";
+    throw new Rejection("EXPIRED_ID", message, { metadata: { cause: "partial" } });
+  }
   const reader = new DefaultDeserializer(result);
   reader.readHeader();
   const value: unknown = reader.readValue();
