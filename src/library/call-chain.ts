@@ -8,23 +8,16 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { CALL_ID_CHARS, CHAIN_TURNS_MAX } from "./claim.ts";
 import { HANDLER_FRAME, type RunningHandler } from "./running-handler.ts";
 
-/** A longer chain keeps its latest turns. */
-export const CHAIN_TURNS_MAX = 64;
-const ID_CHARS = 12;
-const CHAIN = new RegExp(`^(?:[0-9a-f]{${ID_CHARS}};){1,${CHAIN_TURNS_MAX}}$`);
 const STACK_FRAMES_MAX = 200;
 /** An async function that returns a promise subscribes to it only in a later microtask. */
 const LINKING_MICROTASKS = 3;
 
 /** An id ends in a separator, so a chain is its ids in a row. */
 function newCallId(): string {
-  return `${randomUUID().slice(-ID_CHARS)};`;
-}
-
-export function isCallChain(text: unknown): boolean {
-  return typeof text === "string" && CHAIN.test(text);
+  return `${randomUUID().slice(-CALL_ID_CHARS)};`;
 }
 
 /** Whether the handler's calls need a chain, which costs each of them a stack trace. */

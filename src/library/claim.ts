@@ -7,7 +7,6 @@
 import type { Bytes } from "../common/base/bytes.ts";
 import { type Key, keyToBytes } from "../common/base/key.ts";
 import { failed, ok, type Result } from "../common/base/result.ts";
-import { isCallChain } from "./call-chain.ts";
 import type { Client } from "./client/client.ts";
 import { localRefusal } from "./client/errors.ts";
 import type { OperationId } from "./client/routing/types.ts";
@@ -48,6 +47,10 @@ type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 export const AGE_HEADER = "cadastre-age";
 export const CHAIN_HEADER = "cadastre-chain";
+/** A longer chain keeps its latest turns (call-chain.ts). */
+export const CHAIN_TURNS_MAX = 64;
+export const CALL_ID_CHARS = 12;
+const CHAIN = new RegExp(`^(?:[0-9a-f]{${CALL_ID_CHARS}};){1,${CHAIN_TURNS_MAX}}$`);
 /** How each byte of a key is written in a header. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) =>
   String.fromCharCode(byte).replace(/[^\w.~-]/, `%${byte.toString(16).padStart(2, "0")}`),
@@ -89,7 +92,8 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   if (hops > 0) checked.hops = hops;
   if (clusterId !== undefined) checked.clusterId = clusterId;
   if (claim.callChain) {
-    if (!isCallChain(claim.callChain)) return invalid("chain", "the claim's callChain unchanged");
+    if (!CHAIN.test(textOf(claim.callChain) ?? ""))
+      return invalid("chain", "the claim's callChain unchanged");
     checked.callChain = claim.callChain;
   }
   return ok(checked);

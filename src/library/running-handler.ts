@@ -6,7 +6,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Timers } from "./client/ports.ts";
-import type { Writer } from "./node/writer.ts";
+import type { RequestContext, Some } from "./node/request.ts";
 import { derivedId } from "./operation.ts";
 
 /** The name by which call-chain.ts finds a handler in a stack trace. */
@@ -23,7 +23,7 @@ export interface NestedWrite {
   withdraw(): void;
 }
 
-/** What the node knows of a handler's request besides its admission. */
+/** What the node knows of a handler's request besides its contexts. */
 export interface HandlerSetting {
   readonly timers: Timers;
   /** The call chain of the request. */
@@ -41,13 +41,13 @@ export class RunningHandler {
   openCalls: Set<string> | undefined;
   /** How many of its nested writes may have taken effect. */
   writeCount = 0;
-  /** Its request. It is cleared at the end, because a timer of the handler's keeps this object. */
-  writer: Writer | undefined;
+  /** Cleared at the end, because a timer of the handler's keeps this object. */
+  contexts: Some<RequestContext> | undefined;
   #onEnd: (() => void)[] | undefined;
   #ordinals: Map<string, { next: number; readonly withdrawn: number[] }> | undefined;
 
-  constructor(writer: Writer, setting: HandlerSetting) {
-    this.writer = writer;
+  constructor(contexts: Some<RequestContext>, setting: HandlerSetting) {
+    this.contexts = contexts;
     this.setting = setting;
     this.chain = setting.chain;
   }
@@ -59,7 +59,7 @@ export class RunningHandler {
   }
 
   get hasEnded(): boolean {
-    return this.writer === undefined;
+    return this.contexts === undefined;
   }
 
   /** Runs `work` as a part of the handler, which goes on until `end`. */
@@ -78,17 +78,18 @@ export class RunningHandler {
 
   end(): void {
     const listeners = this.#onEnd;
-    this.writer = this.#onEnd = this.#ordinals = undefined;
+    this.contexts = this.#onEnd = this.#ordinals = undefined;
     if (listeners !== undefined) for (const listener of listeners) listener();
   }
 
   /** `target` names the write's keys and route. Writes to other targets do not change its id. */
   startWrite(target: string): NestedWrite | undefined {
-    const contexts = this.writer?.contexts ?? [];
-    if (contexts[0] === undefined) return undefined;
-    const ordinals = (this.#ordinals ??= new Map()).get(target) ?? { next: 0, withdrawn: [] };
+    const { contexts } = this;
+    if (contexts === undefined) return undefined;
+    this.#ordinals ??= new Map();
+    const ordinals = this.#ordinals.get(target) ?? { next: 0, withdrawn: [] };
     this.#ordinals.set(target, ordinals);
-    const ordinal: number = ordinals.withdrawn.pop() ?? ordinals.next++;
+    const ordinal = ordinals.withdrawn.pop() ?? ordinals.next++;
     const { bodyDigest, epochFloor, keyspace, operationAgeMs, operationId, route } = contexts[0];
     const keys = contexts.map(({ key }) => key);
     const parent = [keyspace, epochFloor, keys, route, operationId, bodyDigest];

@@ -66,7 +66,7 @@ test("every kind of write waits for a slow holder, and reads and other keys do n
   expect(await node.run(claim("n"), read, { readOnly: true })).toEqual({ ok: true, value: 0 });
   await world.pass(30_000);
   expect(settled.map((isOver) => isOver())).toEqual([false, false, false]);
-  const batches = vi.mocked(Database.prototype.write).mock.calls;
+  const batches = vi.spyOn(Database.prototype, "write").mock.calls;
   const before = batches.length;
   expect(await Promise.all([finish(), ...writes])).toMatchObject([
     { ok: true },
@@ -108,7 +108,9 @@ test("transfers in both directions keep the sum, and never deadlock", async () =
       ]),
     );
   const pairs = ["ab", "ba", "bc", "ca", "ab"];
-  await Promise.all(Array.from({ length: 100 }, (_, at) => transfer([...(pairs[at % 5] ?? "")])));
+  await Promise.all(
+    Array.from({ length: 100 }, (_, at) => transfer(there(pairs[at % 5]).split(""))),
+  );
   expect(await world.contents("a")).toEqual({ a: "0", b: "0", c: "0" });
   await Promise.all(Array.from({ length: 30 }, () => transfer(["a", "b"])));
   expect(await world.contents("a")).toEqual({ a: "-30", b: "30", c: "0" });

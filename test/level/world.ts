@@ -19,7 +19,7 @@ export class LevelWorld extends World {
     const stores = [];
     for (const id of ids) stores.push((id === "a" && first) || (await open(testFolder())));
     const world = new LevelWorld();
-    world.#waitForDisks();
+    waitForDisks(world);
     const kind = terms.partitions === undefined ? "range" : "hash";
     await world.keyspace({ kind, data: "local", ...terms });
     for (const [at, store] of stores.entries()) await world.#serve(ids.charAt(at), store);
@@ -58,22 +58,23 @@ export class LevelWorld extends World {
       return { headers, body: JSON.stringify(entries.map(({ key }) => String(key))) };
     });
   }
+}
 
-  #waitForDisks(): void {
-    const working = new Set<Promise<unknown>>();
-    for (const name of ["read", "write"] as const) {
-      const original = Database.prototype[name] as (...args: unknown[]) => Promise<never>;
-      const spy = vi.spyOn(Database.prototype, name);
-      spy.mockImplementation(function (this: Database, ...args: unknown[]) {
-        const work = original.apply(this, args);
-        const end = (): boolean => working.delete(work);
-        working.add(work);
-        work.then(end, end);
-        return work;
-      });
-      onTestFinished(() => spy.mockRestore());
-    }
-    const advance = this.clock.advance.bind(this.clock);
-    this.clock.advance = (ms) => Promise.allSettled(working).then(() => advance(ms));
+/** From now on, virtual time stands still while a ready store reads or writes. */
+export function waitForDisks({ clock }: World): void {
+  const working = new Set<Promise<unknown>>();
+  for (const name of ["read", "write"] as const) {
+    const original = Database.prototype[name] as (...args: unknown[]) => Promise<never>;
+    const spy = vi.spyOn(Database.prototype, name);
+    spy.mockImplementation(function (this: Database, ...args: unknown[]) {
+      const work = original.apply(this, args);
+      const end = (): boolean => working.delete(work);
+      working.add(work);
+      work.then(end, end);
+      return work;
+    });
+    onTestFinished(() => spy.mockRestore());
   }
+  const advance = clock.advance.bind(clock);
+  clock.advance = (ms) => Promise.allSettled(working).then(() => advance(ms));
 }

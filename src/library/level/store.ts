@@ -304,7 +304,8 @@ export class LevelStore extends LevelMover {
     };
     if (this.#turns.isEmpty) return queue();
     // A change without a receipt does not name its request, which may have the turn itself.
-    return this.#turns.write(write.writers[0] ?? RunningHandler.current()?.writer, names, queue);
+    const [own] = writersOf([RunningHandler.current()?.contexts?.[0].fenceToken]);
+    return this.#turns.write(write.writers[0] ?? own, names, queue);
   }
 
   /** The lease and the bounds may change while a job is queued, so they are checked afterwards. */

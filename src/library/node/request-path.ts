@@ -264,7 +264,7 @@ export class RequestPath {
       const delivery = new OwnerDelivery(this.#parts, request, started, options);
       const isWanted = (): boolean => started.isAwaited(host.clock.nowMs());
       const setting = { timers: host.timers, chain: claim.callChain ?? "", parent, isWanted };
-      request.handler = new RunningHandler(request, setting);
+      request.handler = new RunningHandler(contexts, setting);
       started.bodyDigest = bodyDigest;
       if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
       const run = (): T | Promise<T> => handler(contexts, delivery);

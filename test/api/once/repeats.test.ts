@@ -32,8 +32,8 @@ test.each([
   expect(await call).toMatchObject({
     reason: "EXPIRED_ID",
     advice: "check",
-    message: expect.stringContaining("`repeatable: true`"),
   });
+  expect(await call).toHaveProperty("message", expect.stringContaining("`repeatable: true`"));
   expect(runs).toEqual(["a"]);
 });
 

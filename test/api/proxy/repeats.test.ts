@@ -101,11 +101,9 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     const aged = { "cadastre-operation": "new", "cadastre-age": "5" };
     expect((await post(made[entry])).status).toBe(200);
     for (const headers of [{}, aged]) {
-      expect(await post(made[entry], headers)).toMatchObject({
-        status: 409,
-        headers: { "cadastre-outcome": "unknown" },
-        body: expect.stringContaining("--repeatable"),
-      });
+      const refused = await post(made[entry], headers);
+      expect(refused).toMatchObject({ status: 409, headers: { "cadastre-outcome": "unknown" } });
+      expect(refused.body).toContain("--repeatable");
     }
     expect(made.seen).toHaveLength(1);
     for (const headers of [{}, {}, aged])

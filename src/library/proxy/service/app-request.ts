@@ -60,7 +60,7 @@ export function startHandler(call: Call, admitted: RunningRequest, timers: Timer
   const { body, isIdChosen, request } = call;
   const [context] = admitted.contexts;
   const setting = { timers, chain: "", parent: undefined, isWanted: () => !call.isClosed };
-  const handler = new RunningHandler(admitted, setting);
+  const handler = new RunningHandler(admitted.contexts, setting);
   admitted.handler = handler;
   const isBound = isIdChosen && isBoundToBody(request, context.operationId);
   if (isBound && body === undefined) Object.assign(context, { bodyDigest: digestOf("") });
