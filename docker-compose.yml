@@ -140,7 +140,7 @@ services:
     volumes: ["store-data:/var/lib/cadastre"]
   node-1:
     <<: *node
-    command: demo node n1 --listen node-1:7600 --store store-1:7600 --data-dir /var/lib/cadastre
+    command: demo node n1 --listen node-1:7600 --keyspace demo --store store-1:7600 --data-dir /var/lib/cadastre
     volumes: ["n1-data:/var/lib/cadastre", "tls:/etc/cadastre/tls:ro"]
     environment:
       <<: *client
@@ -148,7 +148,7 @@ services:
       CADASTRE_TLS_KEY: /etc/cadastre/tls/n1-key.pem
   node-2:
     <<: *node
-    command: demo node n2 --listen node-2:7600 --store store-1:7600 --data-dir /var/lib/cadastre
+    command: demo node n2 --listen node-2:7600 --keyspace demo --store store-1:7600 --data-dir /var/lib/cadastre
     volumes: ["n2-data:/var/lib/cadastre", "tls:/etc/cadastre/tls:ro"]
     environment:
       <<: *client
@@ -156,7 +156,7 @@ services:
       CADASTRE_TLS_KEY: /etc/cadastre/tls/n2-key.pem
   node-3:
     <<: *node
-    command: demo node n3 --listen node-3:7600 --store store-1:7600 --data-dir /var/lib/cadastre
+    command: demo node n3 --listen node-3:7600 --keyspace demo --store store-1:7600 --data-dir /var/lib/cadastre
     volumes: ["n3-data:/var/lib/cadastre", "tls:/etc/cadastre/tls:ro"]
     environment:
       <<: *client

@@ -48,12 +48,13 @@ export class Cadastre {
   readonly #host: HandleHost;
   /** Includes the nodes that are still joining. */
   readonly #nodes = new Set<Promise<StorageNode | Worker>>();
+  readonly #ensured = new Set<string>();
   readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
 
   constructor(host: HandleHost) {
     this.client = host.client;
-    this.#host = { ...host, closing: this.#closed.signal };
+    this.#host = { ...host, closing: this.#closed.signal, ensured: this.#ensured };
   }
 
   /**
@@ -67,6 +68,8 @@ export class Cadastre {
   ): Promise<KeyspaceRecord> {
     warnOfKeyspaceOptions(options, this.#host.log);
     this.#checkOpen();
+    // A call that is still under way counts too, so that timing cannot decide what `join` serves.
+    this.#ensured.add(name);
     const { timers } = this.#host;
     return this.#waiting(options, (signal) =>
       untilAvailable(() => ensureKeyspace(this.#host, name, options, signal), {

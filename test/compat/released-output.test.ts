@@ -98,7 +98,10 @@ async function observe(build: Build): Promise<Observed> {
   };
   const streams = {
     watch: cluster.spawn("watch --keyspace fruit --full -o json"),
-    node: cluster.spawn(`demo node n1 --listen ${node} -o json --data-dir`, `${folder}/n1`),
+    node: cluster.spawn(
+      `demo node n1 --keyspace fruit --listen ${node} -o json --data-dir`,
+      `${folder}/n1`,
+    ),
   };
   cluster.spawn(`router --listen ${router} --http ${routerHttp}`);
   await streams.watch.says("snapshot");

@@ -42,6 +42,7 @@ export class FakeDirectory {
   /** Takes the seat of n1 and reads its events in the background. */
   async seat(options: Partial<SeatOptions> = {}): Promise<Seat> {
     const taking = takeSeat({
+      keyspaces: "all",
       client: this.network.client(ADDRESSES),
       nodeId: "n1",
       dataUuid: "0".repeat(32),

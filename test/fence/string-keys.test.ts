@@ -12,7 +12,13 @@ const KEYS = Array.from({ length: 26 }, (_, at) => `${String.fromCodePoint(97 + 
 async function seatIn({ cadastre: { client }, clock }: World, nodeId: string): Promise<Seat> {
   const epochs = await new MemoryNodeData().open(nodeId);
   const ports = { client, clock, timers: clock, epochs, freshNonce };
-  const seat = await takeSeat({ ...ports, nodeId, dataUuid: epochs.dataUuid, addresses: [] });
+  const seat = await takeSeat({
+    keyspaces: "all",
+    ...ports,
+    nodeId,
+    dataUuid: epochs.dataUuid,
+    addresses: [],
+  });
   onTestFinished(() => seat.close({ release: false }));
   return seat;
 }

@@ -191,7 +191,7 @@ function asRelayed(services: ApiServices, calls: string[]): ApiServices {
 }
 
 export function beatOf(nodeId: string, more: Partial<Beat> = {}): Beat {
-  const node = { nodeId, addresses: [], zone: "", labels: {}, capacity: 0 };
+  const node = { nodeId, addresses: [], zone: "", labels: {}, capacity: 0, allKeyspaces: true };
   return { node, token: EMPTY_BYTES, clockMs: 1, done: [], refused: [], state: "running", ...more };
 }
 

@@ -122,7 +122,8 @@ export class HeartbeatNode {
     const tickets = { done: [] as Bytes[], refused: [] as Bytes[] };
     for (const [{ ticket }, list] of this.#finished)
       if (tickets[list].length < TICKETS_MAX) tickets[list].push(ticket);
-    const node = { addresses: [], zone: "", labels: {}, capacity: 0, ...identity };
+    const allKeyspaces = !identity.keyspaces?.length;
+    const node = { addresses: [], zone: "", labels: {}, capacity: 0, allKeyspaces, ...identity };
     [this.#isWaiting, this.#wantsBeat] = [true, false];
     this.#setTimer(this.#timeoutMs, () => {
       this.#timeoutMs = Math.min(Math.ceil(1.5 * this.#timeoutMs), this.#timeoutMsMax);

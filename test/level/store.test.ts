@@ -15,7 +15,7 @@ async function served() {
   const cadastre = cluster.connect();
   await cadastre.ensureKeyspace("kv", { partitions: 2 });
   const options = { id: "a", address: "a:80", dataDir: "a", deduplication: { maxBytes: 1 } };
-  const node = await cadastre.join({ ...options, mover: store });
+  const node = await cadastre.join({ keyspaces: "all", ...options, mover: store });
   const warnings: string[] = [];
   node.on("warning", ({ message }) => void warnings.push(message));
   return { store, node, warnings, kv: await cadastre.routes("kv") };

@@ -152,7 +152,9 @@ test("a connection with routes of the wrong cluster does not follow to the right
   });
   await site.run(cadastre.ensureKeyspace("kv", { data: "local" }));
   await site.run(cadastre.routes("kv"));
-  const outcome = cadastre.join({ id: "a", address: "a:1", dataDir: "a" }).catch(String);
+  const outcome = cadastre
+    .join({ keyspaces: "all", id: "a", address: "a:1", dataDir: "a" })
+    .catch(String);
   await site.pass(5_000);
   site.putServers(right);
   expect(await site.run(outcome)).toMatch(/for another cluster.*restart/);

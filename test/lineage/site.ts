@@ -125,7 +125,7 @@ export class Site {
     process.joined = (async () => {
       if (ensures) await cadastre.ensureKeyspace("kv", { ...terms, signal });
       const given = { id, address: `${id}:1`, dataDir: id, mover: store, signal, ...more };
-      process.node = await cadastre.join(given);
+      process.node = await cadastre.join({ keyspaces: "all", ...given });
       process.node.on("warning", ({ message }) => say(message)).on("stopped", onExit);
     })().catch(onExit);
   }

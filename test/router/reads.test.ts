@@ -227,7 +227,13 @@ test("a seat's new addresses reach look-ups, watches and the root, and change no
   const client = new VirtualClients(cluster).client("n2");
   const ports = { client, clock, timers: clock, epochs: new MemoryEpochs(), freshNonce: () => 1 };
   const seat = await cluster.result(
-    takeSeat({ ...ports, nodeId: "n2", dataUuid: "0".repeat(32), addresses: ["n2:1"] }),
+    takeSeat({
+      keyspaces: "all",
+      ...ports,
+      nodeId: "n2",
+      dataUuid: "0".repeat(32),
+      addresses: ["n2:1"],
+    }),
   );
   await clock.advance(MOMENT_MS);
   await grant(cluster, leader, [0], { nodeId: "n2" });

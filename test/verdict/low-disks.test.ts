@@ -24,7 +24,9 @@ async function withFullNode(cluster: VirtualCluster) {
   const cadastre = cadastreOf(client, cluster.clock);
   const join = (id: string, diskBytes: number): Promise<unknown> => {
     const mover = Object.assign(new DiskStore(), { diskBytes });
-    return cluster.result(cadastre.join({ id, address: `n${id}:1`, dataDir: id, mover }));
+    return cluster.result(
+      cadastre.join({ keyspaces: "all", id, address: `n${id}:1`, dataDir: id, mover }),
+    );
   };
   await join("1", 1024 * MIB);
   await cluster.result(cadastre.ensureKeyspace("kv", { kind: "range", data: "local" }));
@@ -74,7 +76,12 @@ test("a check-in that arrives at a follower tells the leader the node's room", a
   const cluster = new VirtualCluster();
   const { follower } = await followerAndLeader(cluster);
   const client = new VirtualClients(cluster).client("node");
-  const joining = cadastreOf(client, cluster.clock).join({ id: "a", address: "a:1", dataDir: "a" });
+  const joining = cadastreOf(client, cluster.clock).join({
+    keyspaces: "all",
+    id: "a",
+    address: "a:1",
+    dataDir: "a",
+  });
   await cluster.result(joining);
   await cluster.clock.advance(2_000);
   const { incarnation } = await cluster.result(client.ownership.describeNode({ nodeId: "a" }));

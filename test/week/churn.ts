@@ -192,6 +192,7 @@ export class Churn {
     const more = keyspaces ? { keyspaces } : { mover: store };
     const node = await cadastre.join({
       id,
+      keyspaces: "all",
       address: `${id}:80`,
       dataDir: id,
       deduplication,

@@ -11,7 +11,7 @@ test.each([0.5, -1, Number.NaN, Infinity, 2 ** 53])("a join with capacity %d", a
   const cluster = createTestCluster();
   onTestFinished(() => cluster.close());
   const node = { id: "a", address: "a:1", dataDir: "a", capacity, wait: true };
-  await expect(cluster.connect().join(node)).rejects.toThrow(
+  await expect(cluster.connect().join({ ...node, keyspaces: "all" })).rejects.toThrow(
     `capacity is ${capacity}, must be a whole number from 0 to 2^53 - 1`,
   );
 });

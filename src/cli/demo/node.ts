@@ -30,8 +30,8 @@ export interface NodeOptions extends StartOptions {
   readonly address: string;
   /** host:port of the store that nodes share. */
   readonly storeAddress: string;
-  /** The keyspaces that automatic placement may give it ranges of. Default: all. */
-  readonly keyspaces?: readonly string[] | undefined;
+  /** The keyspaces that automatic placement may give it ranges of. */
+  readonly keyspaces: readonly string[] | "all";
   readonly zone?: string | undefined;
 }
 

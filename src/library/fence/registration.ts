@@ -24,7 +24,8 @@ export async function registerProcess(
   local: LocalNodes = [],
 ): Promise<RegisterAnswer> {
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
-  const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
+  const { zone = "", labels = {}, capacity = 0 } = options;
+  const keyspaces = options.keyspaces === "all" ? undefined : options.keyspaces;
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
   const { keyRules, member } = options;
   const more = { member, ...(options.users && { reportsReadiness: true }) };

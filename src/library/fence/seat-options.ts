@@ -46,8 +46,8 @@ export interface SeatOptions extends WaitOptions {
   readonly reportLoad?: boolean | undefined;
   /** What the node can serve, as a whole number. Headroom and balancing by load use it. */
   readonly maxRequestsPerSecond?: number | undefined;
-  /** The keyspaces whose ranges automatic placement may assign to this node. Default: all. */
-  readonly keyspaces?: readonly string[] | undefined;
+  /** Automatic placement assigns ranges of these to the node. `takeSeat` throws without it. */
+  readonly keyspaces?: readonly string[] | "all" | undefined;
   /**
    * 1 to 64 of [A-Za-z0-9_.-]. Nodes that state the same name run in one process, and automatic
    * placement counts them as one member for balance and for crashes. Default: none.

@@ -47,6 +47,7 @@ import {
   warnOfReleaseOptions,
   warnOfSeatOptions,
 } from "./seat-options.ts";
+import { checkServed } from "./served-keyspaces.ts";
 import { UnknownEpochs } from "./guard/unknown-epochs.ts";
 
 export const DRAIN_MS = 5_000;
@@ -63,6 +64,7 @@ export const DRAIN_MS = 5_000;
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
   warnOfSeatOptions(options, options.client.warningLog);
+  checkServed(options.keyspaces);
   const admitted = await withLineage(options);
   return new Seat(admitted, await untilAvailable(() => registerProcess(admitted), admitted));
 }

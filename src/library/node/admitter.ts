@@ -14,6 +14,7 @@ import type { UsedKey } from "../replication/mover.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
 import { RunningRequest } from "./life/running-requests.ts";
+import { hasJoined } from "./misplaced-ranges.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
@@ -42,7 +43,10 @@ const WATCHED_SIGNAL: PropertyDescriptor = {
   },
 };
 
-export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "seat"> {
+export interface AdmitterParts extends Pick<
+  NodeParts,
+  "host" | "keyspaces" | "life" | "options" | "seat"
+> {
   readonly operations: Operations;
   readonly moving?: Moving | undefined;
 }
@@ -133,6 +137,10 @@ export class Admitter {
     if (!admitted.ok) return admitted;
     admissions.push(admitted.value);
     const { rangeId } = admitted.value.descriptor;
+    if (!hasJoined(this.#parts.options, keyspace)) {
+      const message = `this node did not join for keyspace ${keyspace}; see \`cadastre status\``;
+      return notReady(message, { rangeId, cause: "unready" }, FAULT_RETRY_MS);
+    }
     const isWrite = options.readOnly !== true;
     const replicated = moving?.mover.owned.serving(rangeId);
     const obstacle = replicated?.obstacle(isWrite);

@@ -16,6 +16,7 @@ import {
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import { isAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
+import { checkServed, namedKeyspaces } from "../fence/served-keyspaces.ts";
 import { isNodeAddress } from "../http/address.ts";
 import { keyReader, type KeySource } from "../proxy/key/reader.ts";
 import type { DeduplicationLimits } from "./operations.ts";
@@ -32,8 +33,12 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   readonly id: string;
   /** Where clients reach this node, as `host:port` or `https://host:port`. You do the listening. */
   readonly address: string;
-  /** The keyspaces that this node serves, which must exist. Default: all, future ones too. */
-  readonly keyspaces?: readonly string[] | undefined;
+  /**
+   * The keyspaces that this node serves, which must exist. "all" includes future ones, and those of
+   * other services. Default: the one keyspace that this connection has ensured. `join` then throws
+   * if it has ensured none or several, or if the node has `local` data of another.
+   */
+  readonly keyspaces?: readonly string[] | "all" | undefined;
   /**
    * The `key` of this node's middleware or proxy, if `keyspaces` names one keyspace. `join` then
    * throws ALREADY_EXISTS, also with `wait`, if a running node that stated its own shares no source
@@ -118,7 +123,8 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
         "or https://host:port for TLS",
     );
   }
-  if (keyspaces !== undefined && !(Array.isArray(keyspaces) && keyspaces.every(isName))) {
+  checkServed(keyspaces);
+  if (!namedKeyspaces(keyspaces).every(isName)) {
     throw new TypeError('keyspaces is not a list of names; give one such as ["kv"]');
   }
   checkLimits({ leaveTimeoutMs, maxInFlight, ...deduplication });
@@ -132,7 +138,7 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
 function checkKey({ key, keyspaces }: JoinOptions): void {
   if (key === undefined) return;
   keyReader(key);
-  if (keyspaces?.length !== 1) {
+  if (namedKeyspaces(keyspaces).length !== 1) {
     throw new TypeError("key belongs to one keyspace; name exactly one in keyspaces");
   }
 }
@@ -168,10 +174,11 @@ export function drainTimesOf(
 
 /** Throws NOT_FOUND for an unknown keyspace, and a TypeError if there is no safe default. */
 export function dataDirOf(
-  { dataDir, epochs, id, keyspaces = [] }: JoinOptions,
+  { dataDir, epochs, id, keyspaces: served }: JoinOptions,
   records: ReadonlyMap<string, KeyspaceRecord>,
   isWorker: boolean,
 ): string {
+  const keyspaces = namedKeyspaces(served);
   const unknown = keyspaces.find((name) => !records.has(name));
   if (unknown !== undefined) throw noSuchKeyspace(unknown);
   const local = keyspaces.find((name) => records.get(name)?.dataKind === "local");

@@ -11,7 +11,7 @@ import type { NodeParts } from "./open-node.ts";
 const QUIET_MS = 60_000;
 
 export function hasJoined({ keyspaces }: JoinOptions, keyspace: string): boolean {
-  return keyspaces === undefined || keyspaces.length === 0 || keyspaces.includes(keyspace);
+  return keyspaces === "all" || keyspaces?.includes(keyspace) === true;
 }
 
 export function misplacedRangeWarner(

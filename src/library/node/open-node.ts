@@ -15,6 +15,7 @@ import type { Host } from "../host.ts";
 import { registeredAddress } from "../http/address.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
 import { keyRulesOf } from "../proxy/key/rules.ts";
+import { impliedKeyspace } from "./implied-keyspace.ts";
 import { checkJoinOptions, drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
@@ -45,14 +46,17 @@ export interface NodeHooks extends Pick<ParticipantsParts, "node" | "warn"> {
 /** No range can be held before `build` is called: that takes further calls to the cluster. */
 export async function openNode<Node>(
   host: Host,
-  options: JoinOptions,
+  given: JoinOptions,
   hooks: NodeHooks,
   build: (parts: NodeParts) => Node,
 ): Promise<Node> {
+  const implied =
+    given.keyspaces === undefined ? impliedKeyspace(given.id, host.ensured) : undefined;
+  const options = implied === undefined ? given : { ...given, keyspaces: [implied] };
   checkJoinOptions(options, hooks.isWorker);
   const { client, clock, timers } = host;
   const world = { ...options, client, clock, timers };
-  const { data, lineage, records } = await openOwnData(host, options, hooks.isWorker);
+  const { data, lineage, records } = await openOwnData(host, options, { ...hooks, implied });
   let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();
   const stopped = stopping.signal;
@@ -79,8 +83,8 @@ export async function openNode<Node>(
   let seat: Seat | undefined;
   try {
     if (options.renewalThread === true) renewals = host.startRenewalThread();
-    const given = { host, data, keyspaces, life, lineage, measures, stopped };
-    attachment = await attachMover(options, given);
+    const parts = { host, data, keyspaces, life, lineage, measures, stopped };
+    attachment = await attachMover(options, parts);
     observer.plain = attachment?.plain;
     seat = await takeLocalSeat(host, stopped, {
       ...knownOptions(world, SEAT_OPTIONS),

@@ -9,9 +9,11 @@ import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 import { despiteLoad, untilAvailable } from "../client/until-available.ts";
 import { untilAdmitted } from "../fence/lineage/admission.ts";
 import { NodeLineage } from "../fence/lineage/node-lineage.ts";
+import { namedKeyspaces } from "../fence/served-keyspaces.ts";
 import type { NodeData } from "../fence/stores/node-data.ts";
 import type { Host } from "../host.ts";
 import { lineageStoreOf } from "../replication/store/store-lineage.ts";
+import { checkNoOtherData } from "./implied-keyspace.ts";
 import { dataDirOf, type JoinOptions } from "./join-options.ts";
 
 type Records = ReadonlyMap<string, KeyspaceRecord>;
@@ -26,13 +28,13 @@ export interface OwnData {
 export async function openOwnData(
   host: Host,
   options: JoinOptions,
-  isWorker: boolean,
+  { implied, isWorker }: { readonly implied: string | undefined; readonly isWorker: boolean },
 ): Promise<OwnData> {
   const { client, clock, closing, timers } = host;
   const world = { ...options, client, clock, closing, timers };
   let records = await readKeyspaces(host, options);
   // An empty cluster lacks the node's keyspaces too, and the advice to create them would mislead.
-  const lacksKeyspace = options.keyspaces?.some((name) => !records.has(name)) === true;
+  const lacksKeyspace = namedKeyspaces(options.keyspaces).some((name) => !records.has(name));
   const mayBeOther = lacksKeyspace ? options.dataDir : undefined;
   const data = await host.openNodeData(mayBeOther ?? dataDirOf(options, records, isWorker));
   try {
@@ -43,6 +45,11 @@ export async function openOwnData(
       records = await readKeyspaces(host, options);
     }
     dataDirOf(options, records, isWorker);
+    if (implied !== undefined) {
+      const store = await lineageStoreOf(options.mover, data);
+      const epochs = options.epochs ?? data;
+      await checkNoOtherData(options.id, implied, { epochs, records, store });
+    }
     return { data, lineage, records };
   } catch (error) {
     await data.close();

@@ -145,7 +145,12 @@ test.each(["drain", "join"])("a range whose load kills is parked after a %s", LO
   const fleet = new Fleet({ count: 1 });
   let [poisonId, crashCount] = ["", 0];
   const start = async (id: string): Promise<void> => {
-    const node = await fleet.cadastre.join({ id, address: `${id}:1`, dataDir: id });
+    const node = await fleet.cadastre.join({
+      keyspaces: "all",
+      id,
+      address: `${id}:1`,
+      dataDir: id,
+    });
     fleet.nodes.set(id, node);
     const load = async ({ rangeId }: Pick<IncomingRange, "rangeId">): Promise<unknown> => {
       if (id === "new") poisonId ||= rangeId;

@@ -4,7 +4,7 @@
  */
 
 import type * as cadastre from "../../../src/index.ts";
-import { fromBuild } from "../clusters/build-program.ts";
+import { allKeyspaces, fromBuild } from "../clusters/build-program.ts";
 import { playNodes } from "./node-steps.ts";
 
 const { connect } = await fromBuild<typeof cadastre>("index.js");
@@ -12,7 +12,7 @@ const { connect } = await fromBuild<typeof cadastre>("index.js");
 playNodes(async ({ endpoints, folder, tls }, number, onAcquired) => {
   const id = `n${number}`;
   const options = { id, address: `${id}.invalid:80`, dataDir: `${folder}/${id}` };
-  const node = await connect(endpoints, { tls }).join(options);
+  const node = await connect(endpoints, { tls }).join({ ...options, keyspaces: allKeyspaces() });
   const served = new Set<string>();
   let lapses = 0;
   node.on("lost", (range) => void served.delete(range.rangeId));

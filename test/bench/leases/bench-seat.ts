@@ -26,6 +26,7 @@ export async function holdRanges(
   const seat = await libraries.takeSeat({
     client,
     nodeId: name,
+    keyspaces: [name],
     dataUuid: uuidOf(name),
     addresses: ["127.0.0.1:1"],
     clock: new libraries.OwnerClock(),

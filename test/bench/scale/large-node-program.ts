@@ -2,7 +2,7 @@
 
 import type * as cadastre from "../../../src/index.ts";
 import type * as fence from "../../../src/library/fence/index.ts";
-import { fromBuild, serveSteps } from "../clusters/build-program.ts";
+import { allKeyspaces, fromBuild, serveSteps } from "../clusters/build-program.ts";
 
 export interface NodeReading {
   readonly served: number;
@@ -29,7 +29,12 @@ let [acquired, lost] = [0, 0];
 
 serveSteps<LargeNodeSteps>({
   join: async (endpoints, id, dataDir) => {
-    node = await connect(endpoints).join({ id, dataDir, address: "127.0.0.1:1" });
+    node = await connect(endpoints).join({
+      keyspaces: allKeyspaces(),
+      id,
+      dataDir,
+      address: "127.0.0.1:1",
+    });
     node.on("acquired", () => acquired++).on("lost", () => lost++);
     return process.pid;
   },

@@ -106,6 +106,7 @@ function startNodes(
   const endpoints = `--endpoints=${cluster.endpoints.join()}`;
   return Array.from({ length }, (_, at) => {
     const args = ["node", "run", `n${at}`, `--data-dir=${folder}/${at}`, endpoints];
+    args.push(`--keyspace=${KEYSPACE}`);
     return start(binary, args, { cleanups, env: { NODE_OPTIONS }, ipc: true, keepsTail: true });
   });
 }

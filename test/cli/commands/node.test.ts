@@ -219,9 +219,13 @@ test("a seat that ends by itself is a failure with its reason", async () => {
 
 test("a second process on the same data directory is refused in one line", async () => {
   const error = new NodeDataError("locked", "d is in use by another process; stop it");
-  const run = await runVerb(new FakeDirectory(), ["node", "run", "n1", "--data-dir", "d"], {
-    nodeWorld: { openNodeData: () => Promise.reject(error) },
-  });
+  const run = await runVerb(
+    new FakeDirectory(),
+    ["node", "run", "n1", "--all-keyspaces", "--data-dir", "d"],
+    {
+      nodeWorld: { openNodeData: () => Promise.reject(error) },
+    },
+  );
   expect(run).toMatchObject({
     exit: 4,
     out: "",
@@ -236,12 +240,16 @@ test("a node id that belongs to another data directory is refused by name", asyn
     attempts: [],
     requestId: undefined,
   });
-  const run = await runVerb(new FakeDirectory(), ["node", "run", "n1", "--data-dir", "d"], {
-    nodeWorld: {
-      openNodeData: () => Promise.resolve(DATA),
-      takeSeat: () => Promise.reject(error),
+  const run = await runVerb(
+    new FakeDirectory(),
+    ["node", "run", "n1", "--all-keyspaces", "--data-dir", "d"],
+    {
+      nodeWorld: {
+        openNodeData: () => Promise.resolve(DATA),
+        takeSeat: () => Promise.reject(error),
+      },
     },
-  });
+  );
   expect(run.exit).toBe(4);
   expect(run.err).toContain("n1 is bound to another data directory");
 });

@@ -45,6 +45,7 @@ test("the screen of a healthy server", async () => {
       "demo           2        2",
       "",
       "2 storage nodes, 1 without a session",
+      "serving every keyspace: n1, n2 (to limit a node, restart it with `keyspaces` or --keyspace)",
       "",
     ].join("\n"),
   );

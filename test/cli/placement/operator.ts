@@ -68,7 +68,12 @@ export class Operator {
   }
 
   /** A later `--data-dir` in `more` replaces the node's usual one. */
-  async startNode(id: string, ...more: string[]): Promise<void> {
+  startNode(id: string, ...more: string[]): Promise<void> {
+    return this.startBare(id, ...(more.includes("--keyspace") ? [] : ["--all-keyspaces"]), ...more);
+  }
+
+  /** As `startNode`, which serves all keyspaces unless it names one, but adds no flag. */
+  async startBare(id: string, ...more: string[]): Promise<void> {
     const interrupt = new AbortController();
     const ended = this.#start(["node", "run", id, "--data-dir", id, ...more], interrupt.signal);
     this.#nodes.set(id, { interrupt, ended });

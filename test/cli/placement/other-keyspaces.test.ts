@@ -16,7 +16,7 @@ async function services(keyspace: KeyspaceOptions = {}, options: VirtualClusterO
   await placed.create(manual, "hello");
   const warnings: string[] = [];
   const join = async (id: string, ...keyspaces: string[]) => {
-    const node = await placed.join(id, { keyspaces });
+    const node = await placed.join(id, { keyspaces: keyspaces.length === 0 ? "all" : keyspaces });
     node.on("warning", ({ message }) => warnings.push(message));
     await placed.pass(1_000);
   };

@@ -44,7 +44,9 @@ async function onPostgres() {
 
 const { handler, mover } = await (databaseUrl === undefined ? onLevel() : onPostgres());
 const cadastre = (await load("cadastre")).connect(endpoints);
-const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, dataDir, mover });
+// Releases up to 0.6.0 lack the word "all", and serve all keyspaces without it.
+const keyspaces = /^0\.[0-6]\./.test(require("./package.json").version) ? undefined : "all";
+const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, keyspaces, dataDir, mover });
 node.on("warning", ({ message }) => process.stderr.write(`${message}\n`));
 const listener = node.http(handler);
 

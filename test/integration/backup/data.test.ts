@@ -46,7 +46,13 @@ test("only an admin exports and imports, with a certificate or a token", async (
     const cadastre = connect(cluster.endpoints, { tls: await pki.issue(`node/${id}`) });
     const dataDir = path.join(cluster.dir, id);
     const store = await openLevelStore(`${dataDir}-values`);
-    const node = await cadastre.join({ id, address: "127.0.0.1:1", dataDir, mover: store });
+    const node = await cadastre.join({
+      keyspaces: "all",
+      id,
+      address: "127.0.0.1:1",
+      dataDir,
+      mover: store,
+    });
     onTestFinished(async () => {
       await node.abandon();
       await Promise.all([cadastre.close(), store.close()]);

@@ -48,7 +48,10 @@ test("the original is refused and returns, and a directory that served the trial
 
   const trial = await restored("trial", "first");
   await expect(run(trial, "original")).rejects.toThrow(/is a trial restore.* on a copy/);
-  const seat = await new Verbs(BINARY, trial).run("node run n --data-dir", at("original"));
+  const seat = await new Verbs(BINARY, trial).run(
+    "node run n --all-keyspaces --data-dir",
+    at("original"),
+  );
   expect(seat.stderr).toMatch(/^[^\n]*is a trial restore[^\n]*\n$/);
   await cp(at("original"), at("copy"), { recursive: true });
   await run(trial, "copy");

@@ -77,7 +77,8 @@ test("a node killed and started again has its ranges at once, and hands them ove
   const at = ["--endpoints", server(1).grpc];
   expect((await cli("keyspace", "create", "restarts", "--data", "none", ...at)).code).toBe(0);
   const dataDir = path.join(freshFolder(), "n3");
-  const run = (): Running => start(BINARY, ["node", "run", "n3", "--data-dir", dataDir, ...at]);
+  const own = ["--keyspace", "restarts", ...at];
+  const run = (): Running => start(BINARY, ["node", "run", "n3", "--data-dir", dataDir, ...own]);
   const first = run();
   await first.says("session open");
   expect((await cli("grant", "--keyspace", "restarts", "--all", "--to", "n3", ...at)).code).toBe(0);
@@ -87,7 +88,7 @@ test("a node killed and started again has its ranges at once, and hands them ove
   await second.says("serving    restarts");
   expect(second.output()).toMatch(/registered as n3, incarnation \d+, replacing \d+, which is/);
   expect(second.output()).not.toContain("waiting");
-  const other = start(BINARY, ["node", "run", "n2", "--data-dir", `${dataDir}-2`, ...at]);
+  const other = start(BINARY, ["node", "run", "n2", "--data-dir", `${dataDir}-2`, ...own]);
   await other.says("session open");
   const asked = ["--keyspace", "restarts", "--all", "--to", "n2", "--hand-over"];
   expect((await cli("grant", ...asked, ...at)).code).toBe(0);

@@ -47,7 +47,7 @@ const BEFORE: readonly (readonly [RegExp, ...string[]])[] = [
   [/--store /, STORE],
   [/^demo http-node/, "keyspace create kv --data shared"],
   [
-    /^(demo (put|get|load|node)|data|watch|keyspace delete)/,
+    /^(demo (put|get|load|node)|node run|data|watch|keyspace delete)/,
     "keyspace create demo --placement auto",
   ],
   [/^(demo (put|get|load)|data)/, "demo node n1 --listen 127.0.0.1:7601 --data-dir n1"],

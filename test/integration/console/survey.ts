@@ -51,7 +51,15 @@ try {
   for (let index = 0; index < nodeCount; index++) {
     const id = idOf(index);
     const [address, dataDir] = [`127.0.0.1:${30_000 + index}`, path.join(cluster.dir, id)];
-    nodes.push(await cadastre.join({ id, address, dataDir, zone: `eu-${1 + (index % 3)}` }));
+    nodes.push(
+      await cadastre.join({
+        keyspaces: "all",
+        id,
+        address,
+        dataDir,
+        zone: `eu-${1 + (index % 3)}`,
+      }),
+    );
   }
   await page.goto(`http://${there(cluster.servers[0]).http}/`);
   await cadastre.ensureKeyspace("sessions", { partitions: 4 * nodeCount, data: "none" });

@@ -63,7 +63,14 @@ interface Owner {
 async function startOwner(nodeId: string, directory: Client): Promise<Owner> {
   const address = await freeAddress();
   const dataDir = path.join(folder, nodeId);
-  const node = await startNode({ nodeId, address, dataDir, storeAddress, directory });
+  const node = await startNode({
+    nodeId,
+    address,
+    dataDir,
+    storeAddress,
+    directory,
+    keyspaces: "all",
+  });
   const stub = new KeyValueStub(address);
   closing.push(async () => {
     stub.close();

@@ -32,7 +32,13 @@ beforeAll(async () => {
   address = await freeAddress();
   await cluster.inProcessVerbs.must("keyspace create hashed --kind hash --lease 1m");
   connection = connectNode(cluster.endpoints);
-  const options = { id: "n1", address, dataDir: freshFolder(), leaveOnSignals: false } as const;
+  const options = {
+    id: "n1",
+    keyspaces: "all",
+    address,
+    dataDir: freshFolder(),
+    leaveOnSignals: false,
+  } as const;
   running = await startReplicatedNode(connection, options);
   await until(async () => (await directory.directory.listNodes({})).nodes[0]?.sessionOpen === true);
   await cluster.inProcessVerbs.must("grant --keyspace hashed --all --to n1");

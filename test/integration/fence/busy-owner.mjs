@@ -14,6 +14,7 @@ const [endpoints, nodeId, dataDir, blockMs] = process.argv.slice(2);
 const servers = endpoints.split(",");
 const data = await openNodeData(dataDir);
 const seat = await takeSeat({
+ keyspaces: "all",
   client: connect(servers),
   nodeId,
   dataUuid: data.dataUuid,

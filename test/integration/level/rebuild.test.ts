@@ -55,7 +55,7 @@ test.each(Object.entries(HARMS))(
     const start = async (id: string): Promise<void> => {
       const store = await openLevelStore(path.join(root, id));
       const options = { id, address: `${id}:80`, dataDir: id, copyTimeoutMs: 30_000 };
-      const node = await cadastre.join({ ...options, mover: store });
+      const node = await cadastre.join({ keyspaces: "all", ...options, mover: store });
       node.on("warning", () => {});
       node.http(async (context, { method }) =>
         method === "PUT" ? store.put(context, context.body) : { body: await store.get(context) },

@@ -53,6 +53,7 @@ export async function startOwner(
 ): Promise<SoakOwner> {
   const client = given.client ?? realClient(endpoints, nodeId);
   const seat = await takeSeat({
+    keyspaces: "all",
     client,
     nodeId,
     dataUuid: Buffer.from(nodeId.padEnd(16, ".")).toString("hex").slice(0, 32),

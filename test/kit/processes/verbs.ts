@@ -38,7 +38,10 @@ export class Verbs {
 
   /** Starts `node run` or `demo node`, and waits until it can be granted ranges. */
   async startNode(line: string, dataDir: string, ...more: string[]): Promise<Running> {
-    const node = this.spawn(line, "--data-dir", dataDir, ...more);
+    // Releases up to 0.6.0 lack the flag, and serve all keyspaces without it.
+    const isNamed = /--keyspace\b/.test([line, ...more].join(" "));
+    const all = isNamed || this.#binary !== BINARY ? [] : ["--all-keyspaces"];
+    const node = this.spawn(line, "--data-dir", dataDir, ...all, ...more);
     await node.says("session open");
     return node;
   }

@@ -90,7 +90,7 @@ export class VirtualNodes {
 
   async join(id: string, more: Partial<JoinOptions> = {}): Promise<StorageNode> {
     const node = await this.run(
-      this.cadastre.join({ id, address: `${id}:1`, dataDir: id, ...more }),
+      this.cadastre.join({ keyspaces: "all", id, address: `${id}:1`, dataDir: id, ...more }),
     );
     node.on("acquired", () => void this.events.push(`${id}+`));
     node.on("lost", () => void this.events.push(`${id}-`));

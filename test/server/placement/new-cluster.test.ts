@@ -23,7 +23,9 @@ async function clusterWithId(digit: string, directories: MemoryNodeData) {
     openNodeData: (dir) => directories.open(dir),
   });
   const join = async (mover?: MemoryStore) => {
-    const node = await nodes.run(cadastre.join({ id: "a", address: "a:1", dataDir: "a", mover }));
+    const node = await nodes.run(
+      cadastre.join({ keyspaces: "all", id: "a", address: "a:1", dataDir: "a", mover }),
+    );
     const warnings: string[] = [];
     nodes.nodes.set(
       "a",

@@ -103,7 +103,7 @@ describe("a load", () => {
     await scene.create();
     for (const id of "ab") {
       const node = await scene.run(
-        scene.fleet.connect().join({ id, address: `${id}:1`, dataDir: id }),
+        scene.fleet.connect().join({ keyspaces: "all", id, address: `${id}:1`, dataDir: id }),
       );
       node.on("warning", ({ message }) => void scene.fleet.warnings.push(message));
       node.on(
@@ -219,7 +219,7 @@ test("a hand-over that keeps a range closed for a minute is named", SLOW, async 
   const scene = new Scene("node");
   await scene.create();
   const options = { id: "x", address: "x:1", dataDir: "x", drainMs: 5 * MINUTE };
-  const node = await scene.run(scene.fleet.connect().join(options));
+  const node = await scene.run(scene.fleet.connect().join({ keyspaces: "all", ...options }));
   // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
   node.on("releasing", () => new Promise(() => {}));
   await scene.pass(4_000);
@@ -288,7 +288,7 @@ test("a slow load of a process that has left does not lengthen later waits", SLO
   const scene = new Scene("node");
   await scene.create();
   const slow = await scene.run(
-    scene.fleet.connect().join({ id: "s", address: "s:1", dataDir: "s" }),
+    scene.fleet.connect().join({ keyspaces: "all", id: "s", address: "s:1", dataDir: "s" }),
   );
   // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
   slow.on("acquired", () => new Promise<void>((end) => scene.cluster.clock.after(4 * MINUTE, end)));
@@ -308,7 +308,7 @@ test("loops of which one has ended are no problem", SLOW, async () => {
   const ends: (() => void)[] = [];
   for (const id of "abc") {
     const node = await scene.run(
-      scene.fleet.connect().join({ id, address: `${id}:1`, dataDir: id }),
+      scene.fleet.connect().join({ keyspaces: "all", id, address: `${id}:1`, dataDir: id }),
     );
     // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
     node.on("warning", () => {}).on("acquired", () => new Promise<void>((end) => ends.push(end)));

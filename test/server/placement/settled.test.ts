@@ -46,6 +46,7 @@ class History extends World {
     this.#stores.set(id, mover);
     const node = await this.cadastre.join({
       id,
+      keyspaces: "all",
       address: `${id}:80`,
       dataDir: id,
       wait: true,

@@ -198,7 +198,9 @@ test("a node that makes no reports is sick when it lets its leases expire", asyn
     epochs: new MemoryEpochs(),
     freshNonce: () => ++nonce,
   };
-  await placed.run(takeSeat({ ...identity, ...ports, isHealthy: () => isHealthy }));
+  await placed.run(
+    takeSeat({ keyspaces: "all", ...identity, ...ports, isHealthy: () => isHealthy }),
+  );
   await placed.until({ a: 4, b: 4 });
   await placed.pass(2_000);
   isHealthy = false;

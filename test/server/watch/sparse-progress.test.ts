@@ -55,7 +55,9 @@ async function idleNode(options: VirtualClusterOptions & { readonly leaseMs?: nu
   };
   const endpoints = ids.map((id) => `server-${id}:1`);
   const cadastre = cadastreOf(clientOf(time, endpoints, channels), time);
-  const node = await placed.run(cadastre.join({ id: "a", address: "a:1", dataDir: "a" }));
+  const node = await placed.run(
+    cadastre.join({ keyspaces: "all", id: "a", address: "a:1", dataDir: "a" }),
+  );
   await placed.create({ leaseMs: options.leaseMs ?? 10_000 });
   await placed.cluster.until(() => node.ranges().length === 12);
   await placed.pass(10_000);

@@ -204,6 +204,7 @@ export class OwnerProcess extends Party implements Guarding {
       nodeId: this.nodeId,
       dataUuid: bytesToHex(utf8ToBytes(this.nodeId)).padEnd(32, "0"),
       addresses: [`${this.nodeId}:1`],
+      keyspaces: "all",
       clock: this.clock,
       timers: this.clock,
       epochs: this.#epochMemory(),

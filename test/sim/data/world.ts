@@ -87,7 +87,7 @@ export class DataWorld {
   /** The one node whose disk may lack what it has confirmed. */
   damagedId: string | undefined;
   /** What each process runs when it starts. */
-  program: Program = (cadastre, options) => cadastre.join(options);
+  program: Program = (cadastre, options) => cadastre.join({ keyspaces: "all", ...options });
   /** The data directories of workers, which run beside the node of their process. */
   readonly workerDisks = new Map<string, Disk>();
   /** Of all nodes, each after the node's id. */

@@ -11,13 +11,14 @@ import {
 import type { CliContext, CommandModule } from "../../context.ts";
 import type { LoadFlags } from "./load.ts";
 import type { TourOptions } from "./tour/run-tour.ts";
-import { servedKeyspacesOption } from "../directory/nodes.ts";
+import { allKeyspacesOption, servedKeyspacesOption } from "../directory/nodes.ts";
 import { parseKey, parseName } from "../directory/options.ts";
 import { addExamples } from "../../messages/help.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 
 interface ServeOptions {
   readonly keyspace?: readonly string[];
+  readonly allKeyspaces?: boolean;
   readonly listen: string;
   readonly dataDir: string;
   readonly store?: string;
@@ -107,10 +108,11 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
     .option("--store <host:port>", "address of a `demo store` that holds the values", parseAddress)
     .option("--zone <name>", "failure domain; a range's replicas are in different zones", parseName)
     .addOption(servedKeyspacesOption())
+    .addOption(allKeyspacesOption())
     .action(
       async (
         nodeId: string,
-        { dataDir, keyspace: keyspaces, listen, store, zone }: ServeOptions,
+        { allKeyspaces, dataDir, keyspace, listen, store, zone }: ServeOptions,
       ) => {
         const { runNode } = await import("./serve.ts");
         const folder = path.resolve(context.cwd, dataDir);
@@ -119,7 +121,7 @@ function registerNode(demo: Command, world: VerbWorld, context: CliContext): voi
           address: listen,
           dataDir: folder,
           storeAddress: store,
-          keyspaces,
+          keyspaces: allKeyspaces === true ? ("all" as const) : keyspace,
           zone,
         };
         await runNode(world, context, options);

@@ -2,6 +2,7 @@
 // happens to it, until Ctrl-C.
 import { once } from "node:events";
 import type { Refusal, Result } from "../../../library/client/index.ts";
+import { processTimers } from "../../../library/client/grpc/index.ts";
 import { FencedTable } from "../../demo/fenced-table.ts";
 import { type HttpNodeOptions, startHttpNode } from "../../demo/http-node.ts";
 import { type NodeOptions, type RunningNode, startNode } from "../../demo/node.ts";
@@ -12,10 +13,12 @@ import type { CliContext } from "../../context.ts";
 import { CliError } from "../../messages/failure.ts";
 import { NodeStart } from "../node/node-start.ts";
 import { dataFailure, printEvents, stoppedError } from "../node/run-node.ts";
+import { servedKeyspaces } from "../node/served-keyspaces.ts";
 import { wallTimeToText } from "../../render/duration.ts";
 import type { Connection, VerbWorld } from "../../verb-world.ts";
 
-interface DemoNodeOptions extends Omit<NodeOptions, "directory" | "storeAddress"> {
+interface DemoNodeOptions extends Omit<NodeOptions, "directory" | "keyspaces" | "storeAddress"> {
+  readonly keyspaces: NodeOptions["keyspaces"] | undefined;
   /** undefined: the node keeps the values, and moves and replicates them. */
   readonly storeAddress: string | undefined;
 }
@@ -31,17 +34,15 @@ export async function runNode(
     try {
       const { storeAddress } = options;
       const node = await opened(`serve at ${options.address}`, () =>
-        start.register(interrupt.signal, (waiting) =>
-          storeAddress === undefined
-            ? startLocalNode(connection, context, { ...options, ...waiting })
-            : startNode({
-                ...options,
-                ...waiting,
-                storeAddress,
-                directory: connection.client,
-                registerDeadlineMs: context.options.timeoutMs,
-              }),
-        ),
+        start.register(interrupt.signal, async (waiting) => {
+          const directory = connection.client;
+          const patience = { ...waiting, timers: processTimers };
+          const keyspaces = await servedKeyspaces(directory, options, patience);
+          const given = { ...options, ...waiting, keyspaces };
+          if (storeAddress === undefined) return startLocalNode(connection, context, given);
+          const registerDeadlineMs = context.options.timeoutMs;
+          return startNode({ ...given, storeAddress, directory, registerDeadlineMs });
+        }),
       );
       if (node === undefined) return;
       const closing = whenAborted(interrupt.signal).then(() => node.close());

@@ -82,7 +82,7 @@ function noSuchKeyspace(name: string, keyspaces: readonly KeyspaceRecord[]): Cli
   });
 }
 
-function namesText(keyspaces: readonly KeyspaceRecord[]): string {
+export function namesText(keyspaces: readonly KeyspaceRecord[]): string {
   const names = keyspaces.slice(0, NAMES_SHOWN_MAX).map((keyspace) => keyspace.name);
   const more = keyspaces.length - names.length;
   return more > 0 ? `${names.join(", ")} and ${more} more` : names.join(", ");

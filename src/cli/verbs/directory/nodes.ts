@@ -96,14 +96,20 @@ export function checkLabels(labels: Readonly<Record<string, string>>, flag: stri
 
 /** `--keyspace` of the verbs that run a storage node. */
 export function servedKeyspacesOption(): Option {
-  const help = "keyspace whose ranges placement may assign to this node; repeatable (default: all)";
+  const help =
+    "keyspace that the node serves; repeatable (default: as at its last start, or the only one)";
   return new Option("--keyspace <name>", help).argParser(
     (text, before: readonly string[] | undefined) => {
       const names = [...new Set([...(before ?? []), ...parseNames(text)])];
       if (names.length <= SERVED_KEYSPACES_MAX) return names;
-      throw new InvalidArgumentError(`Give at most ${SERVED_KEYSPACES_MAX}, or none for all.`);
+      throw new InvalidArgumentError(`Give at most ${SERVED_KEYSPACES_MAX}, or --all-keyspaces.`);
     },
   );
+}
+
+export function allKeyspacesOption(): Option {
+  const help = "serve every keyspace, also those of other services";
+  return new Option("--all-keyspaces", help).conflicts("keyspace");
 }
 
 /** Found out before the first of many requests, so that none of them is refused half-way. */

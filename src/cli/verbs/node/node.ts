@@ -12,6 +12,7 @@ import { OwnerClock } from "../../../library/fence/process/owner-clock.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import {
+  allKeyspacesOption,
   checkLabels,
   listAllNodes,
   nodeStates,
@@ -55,6 +56,7 @@ interface RunOptions {
   readonly label?: Readonly<Record<string, string>>;
   readonly capacity?: number;
   readonly keyspace?: readonly string[];
+  readonly allKeyspaces?: boolean;
   readonly keepOnExit?: boolean;
   readonly quiet?: boolean;
 }
@@ -71,7 +73,7 @@ export function nodeCommand(
       addExamples(node, [
         { run: "npx cadastre node list", does: "list registered nodes" },
         {
-          run: "npx cadastre node run n1 --data-dir .node-1",
+          run: "npx cadastre node run n1 --keyspace demo --data-dir .node-1",
           does: "run a node to grant ranges to",
         },
       ]);
@@ -117,6 +119,7 @@ function registerRun(
     .option("--label <name=value>", "node label; repeatable", gatherPairs)
     .option("--capacity <n>", "the node's capacity, in units of your choice", parseCapacity)
     .addOption(servedKeyspacesOption())
+    .addOption(allKeyspacesOption())
     .option("--keep-on-exit", "on Ctrl-C, let the leases expire instead of releasing them")
     .option("--quiet", "do not print renewals")
     .action((id: string, options: RunOptions) => {
@@ -126,7 +129,7 @@ function registerRun(
         zone: options.zone ?? "",
         labels: options.label ?? {},
         capacity: options.capacity ?? 0,
-        keyspaces: options.keyspace,
+        keyspaces: options.allKeyspaces === true ? ("all" as const) : options.keyspace,
         dataDir: path.resolve(context.cwd, options.dataDir),
         keepOnExit: options.keepOnExit === true,
         quiet: options.quiet === true,
@@ -142,10 +145,13 @@ function registerRun(
     });
   addExamples(run, [
     {
-      run: "npx cadastre node run n1 --zone a --data-dir .node-1",
+      run: "npx cadastre node run n1 --keyspace demo --zone a --data-dir .node-1",
       does: "run a node to grant ranges to",
     },
-    { run: "npx cadastre node run n1 --data-dir .node-1 --quiet", does: "print changes only" },
+    {
+      run: "npx cadastre node run n1 --all-keyspaces --data-dir .node-1 --quiet",
+      does: "print changes only",
+    },
   ]);
 }
 

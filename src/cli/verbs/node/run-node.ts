@@ -16,6 +16,8 @@ import { countText } from "../../render/table.ts";
 import type { Connection, VerbWorld } from "../../verb-world.ts";
 import type { NodeStart } from "./node-start.ts";
 import { isRangeEvent, seatEventJson, seatEventText } from "./seat-lines.ts";
+import type { ServedKeyspaces } from "../../../library/fence/served-keyspaces.ts";
+import { servedKeyspaces } from "./served-keyspaces.ts";
 
 /** What a node needs beside the connection; loaded when a node is run. */
 export interface NodeWorld extends Pick<VerbWorld, "catchInterrupt" | "wallNow"> {
@@ -37,7 +39,7 @@ export interface RunNodeOptions {
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly capacity: number;
-  readonly keyspaces: readonly string[] | undefined;
+  readonly keyspaces: ServedKeyspaces | undefined;
   readonly dataDir: string;
   readonly keepOnExit: boolean;
   readonly quiet: boolean;
@@ -97,7 +99,7 @@ export function dataFailure(error: unknown): CliError | undefined {
   return new CliError({ message: error.message, exit, cause: error });
 }
 
-function register(
+async function register(
   world: NodeWorld,
   context: CliContext,
   parts: {
@@ -109,7 +111,11 @@ function register(
   },
 ): Promise<Seat> {
   const { connection, data, renewals, options, waiting } = parts;
-  const { nodeId, addresses, zone, labels, capacity, keyspaces } = options;
+  const { nodeId, addresses, zone, labels, capacity } = options;
+  const keyspaces = await servedKeyspaces(connection.client, options, {
+    ...waiting,
+    timers: world.timers,
+  });
   return world.takeSeat({
     client: connection.client,
     nodeId,

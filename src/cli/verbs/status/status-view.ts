@@ -29,6 +29,7 @@ import {
 } from "../../../directory/verdict/cluster-health.ts";
 import { feasiblePart } from "../../../directory/verdict/feasible-remedies.ts";
 import { isFounding } from "../../../directory/verdict/no-members.ts";
+import { allKeyspacesLines, idsForAllKeyspaces } from "./all-keyspaces.ts";
 import { headline } from "./headline.ts";
 import { tlsJson, tlsWarnings } from "./tls-warnings.ts";
 
@@ -159,6 +160,7 @@ export function statusJson(
       : null,
     nodeCount: isKnown ? contents.nodes.length : null,
     nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
+    nodesForAllKeyspaces: isKnown ? idsForAllKeyspaces(contents.nodes) : null,
     rangesUntrusted:
       isKnown && !contents.unavailableGroups ? String(untrustedCount(contents.nodes)) : null,
     contentsError: isKnown ? (unavailableText(contents) ?? null) : contents,
@@ -324,6 +326,7 @@ function contentsLines(contents: ContentsView, color: boolean): string[] {
   const untrusted = untrustedCount(nodes);
   const unserved = untrusted === 0 ? "" : `; ${countText(untrusted, "range")} untrusted`;
   const nodesLine = `${countText(nodes.length, "storage node")}${without}${unserved}`;
-  if (rows.length === 0) return ["no keyspaces", nodesLine];
-  return [...tableLines(KEYSPACE_COLUMNS, rows, { color }), "", nodesLine];
+  const nodeLines = [nodesLine, ...allKeyspacesLines(nodes)];
+  if (rows.length === 0) return ["no keyspaces", ...nodeLines];
+  return [...tableLines(KEYSPACE_COLUMNS, rows, { color }), "", ...nodeLines];
 }

@@ -47,6 +47,7 @@ export interface NodeIdentity extends Pick<
   readonly mayJoinTrial?: boolean | undefined;
   readonly copyAddress?: string | undefined;
   readonly reportsStored?: boolean | undefined;
+  readonly allKeyspaces?: boolean | undefined;
 }
 
 export interface Beat {
@@ -161,14 +162,18 @@ const nodeIdentity = message<NodeIdentity>(
     mayJoinTrial: flag,
     copyAddress: optional(address),
     reportsStored: flag,
+    allKeyspaces: flag,
   },
-  ({ copyAddress, dataUuid, reportsStored }) =>
-    dataUuid === undefined && (copyAddress !== undefined || reportsStored === true)
+  ({ allKeyspaces, copyAddress, dataUuid, keyspaces = [], reportsStored }) => {
+    if (allKeyspaces === true && keyspaces.length > 0)
+      return new Flaw("contradicts keyspaces; state only one of them", "all_keyspaces");
+    return dataUuid === undefined && (copyAddress !== undefined || reportsStored === true)
       ? new Flaw(
           "is needed with copy_address or reports_stored; keep one in the store",
           "data_uuid",
         )
-      : undefined,
+      : undefined;
+  },
 );
 
 export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer>(

@@ -27,7 +27,7 @@ test.each(FAULTS)("nodes fail over, join and leave, and routes open, with $name"
   await placed.kill("a");
   await placed.until({ b: 12 }, 11_000);
   const joined = await outage.timed(() =>
-    placed.cadastre.join({ id: "c", address: "c:1", dataDir: "c" }),
+    placed.cadastre.join({ keyspaces: "all", id: "c", address: "c:1", dataDir: "c" }),
   );
   placed.nodes.set("c", joined.value);
   expect(joined.tookMs).toBeLessThan(fault.limitMs);

@@ -116,7 +116,12 @@ export class Site {
     const client = clientOf(clock, endpoints, channels, {
       seed: this.#seed * this.wires.nodeCount + at,
     });
-    const joined = await cadastreOf(client, clock).join({ id, address: `${id}:1`, dataDir: id });
+    const joined = await cadastreOf(client, clock).join({
+      keyspaces: "all",
+      id,
+      address: `${id}:1`,
+      dataDir: id,
+    });
     joined.on("warning", () => {});
     this.nodes.push(node);
     void (async () => {

@@ -93,7 +93,11 @@ export class Fleet {
   async #startNode(options: JoinOptions, fault: Fault): Promise<void> {
     const { id } = options;
     const store = new MemoryStore();
-    const node = await this.connect(fault).join({ ...options, mover: this.#moverOf(store, fault) });
+    const node = await this.connect(fault).join({
+      keyspaces: "all",
+      ...options,
+      mover: this.#moverOf(store, fault),
+    });
     node.on("warning", ({ message }) => void this.warnings.push(`${id}: ${message}`));
     if (this.#kind === "sidecar") this.#addHooks(node, fault);
     else {

@@ -112,11 +112,23 @@ async function newToken(agent: Agent, node: NodeIdentity, context: CallContext):
   }
   const unread = await readBarrier(host.root, context);
   if (unread !== undefined) return failed(unread);
+  if (!hasChosenKeyspaces(host.rootState, node)) {
+    const message =
+      `storage node ${node.nodeId} names no keyspaces; list those that it serves in keyspaces, ` +
+      "or set all_keyspaces";
+    return failed(refusal("INVALID", message, { field: "node.keyspaces" }));
+  }
   const { clientId, seenRevision } = newRequestId(agent);
   const { generation } = host.rootState;
   const cluster = { clusterId, founderMark: host.founderMark(), generation };
   const unregistered = { incarnation: 0 as Incarnation, cursors: [] };
   return ok({ ...cluster, nodeId: node.nodeId, clientId, seenRevision, ...unregistered });
+}
+
+/** A node that is registered for all keyspaces may restart as it is (law 55). */
+function hasChosenKeyspaces(root: RootState, node: NodeIdentity): boolean {
+  if (node.allKeyspaces === true || (node.keyspaces ?? []).length > 0) return true;
+  return root.nodes.has(node.nodeId) && nodeProfile(root, node.nodeId).keyspaces.length === 0;
 }
 
 /** The node has kept the token's request id, so a late copy of this call cannot replace it. */
