@@ -58,12 +58,12 @@ test.each([
   await placed.pass(5_000);
   expect(node.ranges().map(({ keyspace }) => keyspace)).toContain("old");
   await placed.kill("a");
-  const cadastre = placed.connect();
-  await placed.run(cadastre.ensureKeyspace("kv", { data: "none" }));
-  await expect(placed.run(join(cadastre, "a", { mover }))).rejects.toThrow(
+  const again = new VirtualNodes({}, placed);
+  await again.create();
+  await expect(again.join("a", { mover, keyspaces: undefined })).rejects.toThrow(
     "it would serve only kv, but it has local data of old",
   );
-  await placed.join("a", { mover, keyspaces: ["kv", "old"] });
+  await again.join("a", { mover, keyspaces: ["kv", "old"] });
 });
 
 test("a handler gets no request of a keyspace that its node did not join for", async () => {

@@ -157,7 +157,7 @@ test("functions, nodes without rules and other keyspaces are not compared", asyn
   expect(await causes()).toHaveLength(1);
   e.middleware({ keyspace: "kv", key: () => "k" });
   expect(await causes()).toEqual([]);
-  await expect(join("f", { key: OLD, keyspaces: [] })).rejects.toThrow("exactly one");
+  await expect(join("f", { key: OLD, keyspaces: "all" })).rejects.toThrow("exactly one");
 });
 
 test("a cluster at version 4 compares nothing", async () => {
