@@ -85,7 +85,7 @@ test.each([true, false])(
     if (!isSame) await first;
     await expect(store.put(context, "2")).rejects.toThrow("only once");
     await expect(store.put(context, "3")).rejects.toThrow("only once");
-    expect((await store.receipt("one"))?.result).toEqual(Buffer.of(0));
+    expect((await store.receipt("one"))?.result).toEqual(Uint8Array.of(0));
     expect(String(await store.get(context))).toBe("1");
   },
 );

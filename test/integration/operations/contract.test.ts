@@ -1,5 +1,6 @@
 // The contract of docs/reference/nodes.md, as one table of cases for every path.
 import { expect, test } from "vitest";
+import type { RouteError } from "../../../src/index.ts";
 import { quietWindow, until } from "../../kit/processes/waiting.ts";
 import { latch } from "../../kit/virtual/time.ts";
 import { type Path, PATHS, type Request } from "./paths.ts";
@@ -42,7 +43,10 @@ type Case = (
   path: Path,
 ) => Promise<void>;
 
-const repeated = ({ keepsResults }: Path) => (keepsResults ? "run 1" : "run 2");
+const repeated = ({ keepsResults }: Path) => (keepsResults ? "run 1" : REFUSED);
+
+/** The library throws a refusal that a proxy would answer. */
+const refused = (error: RouteError) => `409 ${error.reason} ${error.outcome}`;
 
 const CASES: Record<string, Case> = {
   "a later repeat": async (send, _, path) => {
@@ -62,18 +66,20 @@ const CASES: Record<string, Case> = {
     ]);
   },
 
-  "a repeat after a failure": async (send, shop) => {
+  "a repeat after a failure": async (send, shop, path) => {
     shop.before = () => shop.runs === 1 && Promise.reject(new Error("out of stock"));
     expect(await send().catch(String)).toMatch(/^500|INTERNAL/);
-    expect(await send()).toBe("run 2");
+    // Over gRPC the failure is an unknown outcome, and so the retry is a repeat.
+    const mayRun = path.keepsResults && !path.name.includes("grpc");
+    expect(await send().catch(refused)).toBe(mayRun ? "run 2" : REFUSED);
   },
 
   "another route, key or id is another operation": async (send, _, { keepsResults }) => {
     const requests = [{}, { route: "refund" as const }, { key: "pear" }, { id: "another" }];
     const answers = [];
     for (const request of [...requests, ...requests]) answers.push(await send(request));
-    const runs = keepsResults ? [1, 2, 3, 4, 1, 2, 3, 4] : [1, 2, 3, 4, 5, 6, 7, 8];
-    expect(answers).toEqual(runs.map((run) => `run ${run}`));
+    const runs = [1, 2, 3, 4].map((run) => `run ${run}`);
+    expect(answers).toEqual([...runs, ...(keepsResults ? runs : runs.map(() => REFUSED))]);
   },
 
   "other credentials afterwards": async (send, _, path) => {
@@ -96,8 +102,17 @@ const CASES: Record<string, Case> = {
     ]);
   },
 
-  "a repeat whose first attempt never arrived": async (send) => {
-    expect(await send({ headers: { "cadastre-age": "20" } })).toBe("run 1");
+  "a repeat whose first attempt never arrived": async (send, _, { isRepeatable }) => {
+    const answer = await send({ headers: { "cadastre-age": "20" } }).catch(refused);
+    expect(answer).toBe(isRepeatable ? "run 1" : REFUSED);
+  },
+
+  "another body": async (send, _, path) => {
+    const answers = [];
+    for (const body of ["10", "99", "10"]) answers.push(await send({ body }).catch(refused));
+    // A sidecar streams the body to its service.
+    const second = path.name.includes("SQL") ? "run 1" : REFUSED;
+    expect(answers).toEqual(["run 1", second, repeated(path)]);
   },
 };
 

@@ -23,6 +23,7 @@ export interface Request {
   route: "pay" | "refund";
   headers: Record<string, string>;
   signal?: AbortSignal;
+  body?: string;
 }
 
 /** Resolves with the result, or with the status, the reason and the outcome of a refusal. */
@@ -32,6 +33,8 @@ export interface Path {
   name: string;
   /** A repeat gets the first result. Otherwise the application has to recognize it. */
   keepsResults: boolean;
+  /** It records results with its effects, so it may run a repeat that finds none. */
+  isRepeatable: boolean;
   /** The callers are outsiders, and not programs that use the library. */
   isOutside: boolean;
   start(work: Work): Promise<Send>;
@@ -69,8 +72,13 @@ async function startNode(options: Partial<JoinOptions> = {}) {
 }
 
 function plainCaller(port: { address: string }): Send {
-  return async ({ headers: given, id, key, route, signal }) => {
-    const options = { method: "POST", headers: { "cadastre-operation": id, ...given }, signal };
+  return async ({ body: sent, headers: given, id, key, route, signal }) => {
+    const options = {
+      method: "POST",
+      headers: { "cadastre-operation": id, ...given },
+      signal,
+      body: sent,
+    };
     const { body, headers, status } = await send(port, `/t/${key}/${route}`, options);
     return status === 200
       ? body
@@ -99,7 +107,7 @@ const nodeGrpc: Start = async (work) => {
   for (const route of ["pay", "refund"])
     server.register(`/Shop/${route}`, node.grpc(work), toBytes, String, "unary");
   const routes = await cadastre.routes("kv");
-  return ({ headers, id: operationId, key, route, signal }) =>
+  return ({ body = "order", headers, id: operationId, key, route, signal }) =>
     routes.grpc<string>(
       key,
       ({ deadline, metadata }, done) => {
@@ -108,7 +116,7 @@ const nodeGrpc: Start = async (work) => {
           `/Shop/${route}`,
           toBytes,
           String,
-          "order",
+          body,
           metadata,
           { deadline },
           done,
@@ -138,7 +146,7 @@ const fence: Start = async (work, entry) => {
   const fenced = postgresFence(await poolWithSchema());
   const { node, serve } = await startNode(FORGETFUL);
   return serve(
-    node.http((context) => fenced.transaction(context, work)),
+    node.http((context) => fenced.transaction(context, work), { repeatable: true }),
     entry,
   );
 };
@@ -153,15 +161,30 @@ function application(
   );
 }
 
-async function behindMiddleware(answer: Parameters<typeof application>[0], entry: Entry) {
+async function behindMiddleware(
+  answer: Parameters<typeof application>[0],
+  entry: Entry,
+  repeatable = false,
+) {
   const { node, serve } = await startNode();
-  return serve(application(answer, node.middleware(OPTIONS)), entry);
+  return serve(
+    application(
+      answer,
+      node.middleware({ ...OPTIONS, repeatable }),
+      express.text({ type: () => true }),
+    ),
+    entry,
+  );
 }
 
-async function behindSidecar(answer: Parameters<typeof application>[0], entry: Entry) {
+async function behindSidecar(
+  answer: Parameters<typeof application>[0],
+  entry: Entry,
+  repeatable = false,
+) {
   const { node, serve } = await startNode();
   const { address: upstream } = await listen(http.createServer(application(answer)));
-  return serve(node.proxy({ ...OPTIONS, upstream }), entry);
+  return serve(node.proxy({ ...OPTIONS, upstream, repeatable }), entry);
 }
 
 const fenceBehindMiddleware: Start = async (work, entry) => {
@@ -169,28 +192,33 @@ const fenceBehindMiddleware: Start = async (work, entry) => {
   return behindMiddleware(
     ({ cadastre }) => fenced.transaction(cadastre as RequestContext, work),
     entry,
+    true,
   );
 };
 
 const sqlBehindSidecar: Start = async (work, entry) => {
   const pool = await poolWithSchema();
-  return behindSidecar(async ({ headers }) => {
-    const client = await pool.connect();
-    try {
-      await client.query("CALL cadastre.raise_epoch($1)", [headers]);
-      await client.query("BEGIN");
-      const { rows } = await client.query<{ stored: string | null }>(
-        "SELECT cadastre.enter($1) AS stored",
-        [headers],
-      );
-      const result = rows[0]?.stored ?? (await work());
-      await client.query("SELECT cadastre.finish($1)", [result]);
-      await client.query("COMMIT");
-      return result;
-    } finally {
-      client.release(true);
-    }
-  }, entry);
+  return behindSidecar(
+    async ({ headers }) => {
+      const client = await pool.connect();
+      try {
+        await client.query("CALL cadastre.raise_epoch($1)", [headers]);
+        await client.query("BEGIN");
+        const { rows } = await client.query<{ stored: string | null }>(
+          "SELECT cadastre.enter($1) AS stored",
+          [headers],
+        );
+        const result = rows[0]?.stored ?? (await work());
+        await client.query("SELECT cadastre.finish($1)", [result]);
+        await client.query("COMMIT");
+        return result;
+      } finally {
+        client.release(true);
+      }
+    },
+    entry,
+    true,
+  );
 };
 
 const HANDLER: Entry[] = ["from the library", "through a gateway"];
@@ -210,6 +238,7 @@ export const PATHS: Path[] = ROWS.flatMap(([name, start, entries, keepsResults])
   entries.map((entry) => ({
     name: `${name}, ${entry}`,
     keepsResults,
+    isRepeatable: /level|fence|SQL/.test(name),
     isOutside: entry !== "from the library",
     start: (work: Work) => start(work, entry),
   })),

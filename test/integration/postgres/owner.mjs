@@ -55,6 +55,9 @@ if (keyspace === "workers") {
 } else {
   const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, keyspaces: [keyspace] });
   const handler = async (context) => ({ body: `${await increment(context, context.key)}` });
-  createServer(node.http(handler, { serial: true })).listen(Number(port), "127.0.0.1");
+  createServer(node.http(handler, { serial: true, repeatable: true })).listen(
+    Number(port),
+    "127.0.0.1",
+  );
 }
 process.stdout.write("joined\n");

@@ -121,6 +121,8 @@ export class Callers {
       timeoutMs,
       readOnly: operation.readOnly,
       serial: operation.serial,
+      // Without local data, the handler has no effect.
+      repeatable: !this.#isLocal,
       forward: (to) => inside(clock, this.#send(to, operation)),
     });
     await world.pass(1);
