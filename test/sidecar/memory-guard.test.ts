@@ -226,10 +226,3 @@ test.each([
   guard.onReady();
   expect((await staying).body).toBe("2.apple");
 });
-
-test("without a command or hooks, the first return is a warning and nothing waits", async () => {
-  const { ask, bounce, events } = await setUp("unprotected");
-  await bounce();
-  await bounce();
-  expect([await ask("/t/apple"), events]).toEqual(["1", ["keysReturned"]]);
-});

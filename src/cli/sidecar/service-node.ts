@@ -4,6 +4,7 @@
  */
 
 import { once } from "node:events";
+import { defined } from "../../common/base/assert.ts";
 import type { RangeRecord } from "../../common/wire/api.ts";
 import { toError } from "../../library/errors.ts";
 import { StorageNode } from "../../library/node/storage-node.ts";
@@ -79,7 +80,7 @@ export class ServiceNode implements Backend {
     const { command, drainMs, hooksPath, logger } = options;
     this.failed = new Promise((resolve) => (this.#fail = resolve));
     this.#options = options;
-    this.#mode = memoryModeOf(options);
+    this.#mode = defined(memoryModeOf(options), "the flags say what the service keeps");
     this.#supervisor =
       command &&
       new Supervisor({
@@ -121,7 +122,7 @@ export class ServiceNode implements Backend {
     const isCreated = (await check()) === true;
     const before = this.#mode === "preloaded" ? await unowned?.() : undefined;
     if (signal.aborted) return undefined;
-    logMemoryRule(logger, this.#options);
+    logMemoryRule(logger, this.#mode);
     if (isCreated) logger.info("keyspaceCreated", { keyspace: routing.keyspace });
     const startMs = performance.now();
     await this.#supervisor?.start();

@@ -105,7 +105,7 @@ async function startSidecars(bench: Bench) {
   const service = await listen(bench, (port) => [BARE, `${port}`]);
   const sidecars = [];
   for (const id of IDS) {
-    const line = `sidecar ${id} --upstream=127.0.0.1:${service.port}`;
+    const line = `sidecar ${id} --memory=keep --upstream=127.0.0.1:${service.port}`;
     sidecars.push(
       await startFront(bench, line, `--data-dir=${temporaryFolder(id, bench.cleanups)}`),
     );

@@ -123,6 +123,7 @@ function startSidecar(bench: Bench, id: string, service: Listener): Promise<List
     ...verb(bench, `sidecar ${id} --keyspace ${KEYSPACE} --key-path /tenants/:key`),
     `--listen=127.0.0.1:${port}`,
     `--upstream=127.0.0.1:${service.port}`,
+    "--memory=keep",
     `--data-dir=${temporaryFolder(id, bench.cleanups)}`,
   ]);
 }

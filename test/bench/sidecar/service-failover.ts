@@ -51,6 +51,7 @@ async function measure(bench: Bench, keyspace: string, isStale: boolean): Promis
       ...verb(bench, `sidecar ${id} --keyspace ${keyspace} --key-path /tenants/:key -o json`),
       `--listen=127.0.0.1:${port}`,
       `--data-dir=${temporaryFolder(id, bench.cleanups)}`,
+      "--memory=lazy",
       "--",
       ...SERVICE,
     ]);

@@ -8,8 +8,9 @@ import "../../../src/cli/verbs/sidecar/run.ts";
 import { run } from "../run-cli.ts";
 
 const GATEWAY = "gateway --keyspace t --listen 127.0.0.1:8000";
-const SIDECAR =
+const UNSTATED =
   "sidecar a --keyspace t --key-path /t/:key --listen 127.0.0.1:8001 --upstream 127.0.0.1:3001";
+const SIDECAR = `${UNSTATED} --memory keep`;
 const WORLD = { ...PROCESS_WORLD, connect: () => Promise.reject(new Error("it has connected")) };
 
 test.each([
@@ -40,6 +41,9 @@ test.each([
   [`${SIDECAR} --stop-timeout 25h`, "24h"],
   [`${SIDECAR} --stop-timeout 0s`, "--stop-timeout"],
   [`${SIDECAR} --memory eager`, "lazy, preloaded, keep"],
+  [UNSTATED, "Give --memory keep if it caches nothing that changes, or --hooks-path"],
+  [`${UNSTATED} -- app`, "must be told what the service keeps in memory"],
+  [`${UNSTATED} --memory lazy`, "--memory lazy needs a command"],
   [`${SIDECAR} --memory preloaded`, "needs a command"],
   [`${SIDECAR} --memory lazy --keep-memory`, "contradicts"],
   [`${SIDECAR} --memory preloaded --hooks-path /hooks -- app`, "acquired hook"],

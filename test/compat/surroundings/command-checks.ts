@@ -40,6 +40,7 @@ const COMMANDS = {
       `--endpoints=${trial.endpoint}`,
       `--data-dir=${path.join(trial.folder, "sidecar")}`,
       "--keyspace=tenants",
+      "--memory=lazy",
       "--key-path=/tenants/:key",
       `--listen=127.0.0.1:${port}`,
     ];

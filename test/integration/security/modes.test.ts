@@ -157,7 +157,7 @@ test("sidecars and a router turn TLS on and off", SLOW, async () => {
     for (const id of ["a", "b"]) {
       const mutual = id === "b" && stage !== "off" ? " --listen-tls=mutual" : "";
       const front = `--keyspace=t --key-path=/t/:key --upstream=${service.address}${mutual}`;
-      const line = `sidecar ${id} ${front} --data-dir=${path.join(cluster.dir, id)}`;
+      const line = `sidecar ${id} --memory=keep ${front} --data-dir=${path.join(cluster.dir, id)}`;
       const listen = await replace(`node/${id}`, stage, line);
       expect((await fetch(`http://${listen}/t/k`)).status).toBe(stage === "require" ? 403 : 200);
     }

@@ -99,7 +99,7 @@ test("a revocation reaches every port, and outlasts the server", async () => {
   const front = "--keyspace=t --key-path=/t/:key --listen-tls=mutual";
   const upstream = (await Service.start()).address;
   const [sidecar, router] = await Promise.all([
-    run("node/a", `sidecar a ${front} --upstream=${upstream}`),
+    run("node/a", `sidecar a --memory=keep ${front} --upstream=${upstream}`),
     run("router/r", "router"),
   ]);
   const gateway = await run("reader/g", `gateway ${front}`, router.listen);

@@ -30,7 +30,7 @@ afterEach(cleanUp);
 async function sidecar(command: readonly string[], options: StartOptions) {
   const [listen, cwd, id] = [await freeAddress(), freshFolder(), `n${count++}`];
   const flags = `--keyspace ${id} --key-path /:key --listen ${listen} -o json`;
-  const args = ["sidecar", id, ...flags.split(" "), "--", ...command];
+  const args = ["sidecar", id, "--memory=lazy", ...flags.split(" "), "--", ...command];
   const env = { ...BASE_ENV, ...options.env };
   const one = observed(start(BINARY, args, { ...options, cwd, env, isEnvWhole: true }), cwd);
   await one.untilLogged("listening");

@@ -36,7 +36,16 @@ function copyOfPackage(): string {
 async function sidecar(cwd: string, loader = "") {
   const id = `n${count++}`;
   const flags = `--keyspace ${id} --key-path /:key --listen ${await freeAddress()} -o json`;
-  const args = ["sidecar", id, ...flags.split(" "), "--", "sh", "-c", `exec ${SERVICE}`];
+  const args = [
+    "sidecar",
+    id,
+    "--memory=lazy",
+    ...flags.split(" "),
+    "--",
+    "sh",
+    "-c",
+    `exec ${SERVICE}`,
+  ];
   writeFileSync(path.join(cwd, "loader.cjs"), loader);
   const env = { CADASTRE_ENDPOINTS: verbs.endpoints.join(), NODE_OPTIONS: "-r ./loader.cjs" };
   return observed(start("src/cli/cadastre.cjs", args, { cwd, env }), cwd);

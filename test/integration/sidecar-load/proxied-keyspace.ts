@@ -75,7 +75,7 @@ export class ProxiedKeyspace {
       await service.says("listening");
       return service;
     };
-    const line = `sidecar ${name} --upstream 127.0.0.1:${upstream}`;
+    const line = `sidecar ${name} --memory keep --upstream 127.0.0.1:${upstream}`;
     const startSidecar = () =>
       this.#startProxy(port, line, "--data-dir", path.join(this.#folder, name));
     const pod: Pod = {

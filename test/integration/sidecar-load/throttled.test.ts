@@ -14,7 +14,7 @@ import { holdFor, pace, until, untilMore, WAIT_MS } from "../../kit/processes/wa
 const TENANTS = Array.from({ length: 16 }, (_, at) => `tenant-${at}`);
 /** With threads, gunicorn keeps connections open, and closes them after 2 s without saying so. */
 const GUNICORN = 'exec gunicorn --threads 4 --bind "$HOST:$PORT" --pythonpath "$0" ledger:app';
-const SERVICE = ["--", "sh", "-c", GUNICORN, scriptPath("sidecar-software/apps")];
+const SERVICE = ["--memory=lazy", "--", "sh", "-c", GUNICORN, scriptPath("sidecar-software/apps")];
 /** The default lease allows pauses of 2 s that follow each other. */
 const PAUSE_MS_MAX = 1_700;
 const RUN_MS = 500;

@@ -143,10 +143,11 @@ test.concurrent("after SIGTERM to the sidecar alone, it saves everything and exi
   expect(saved.reduce((sum, { count }) => sum + count, 0)).toBe(servedCount);
 });
 
-test.concurrent("without --memory or hooks, the first line warns with the choices", async () => {
-  const line = await firstLineWith("");
-  expect(JSON.parse(line)).toMatchObject({ event: "starting", level: "warn" });
-  for (const kind of ["lazy", "preloaded", "keep"]) expect(line).toContain(`--memory ${kind}`);
+test.concurrent("without --memory or hooks, the sidecar names the choices and exits", async () => {
+  const sidecar = await startSidecar(`keyspace-${nameCount++}`, "");
+  expect(await sidecar.ended).toMatchObject({ code: 2 });
+  for (const kind of ["lazy", "preloaded", "keep"])
+    expect(sidecar.output()).toContain(`--memory ${kind}`);
 });
 
 for (const flags of [

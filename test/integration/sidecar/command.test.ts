@@ -19,7 +19,8 @@ afterEach(cleanUp);
 
 async function spawn(line: string, cwd = freshFolder(), command = COUNTER, more = {}) {
   const listen = await freeAddress();
-  const words = `sidecar ${line} --key-path /t/:key --listen ${listen} -o json --`.split(" ");
+  const flags = /--keep-memory|--hooks-path/.test(line) ? line : `${line} --memory lazy`;
+  const words = `sidecar ${flags} --key-path /t/:key --listen ${listen} -o json --`.split(" ");
   const env = { CADASTRE_ENDPOINTS: verbs.endpoints.join(), ...more };
   const running = start(BINARY, [...words, ...command], { cwd, env });
   const ask = async (key: string, method = "GET") => {

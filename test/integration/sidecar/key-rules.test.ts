@@ -20,7 +20,7 @@ async function spawn(line: string) {
 
 test("a sidecar with another rule exits, and a gateway with one is a problem", async () => {
   await verbs.must("keyspace create t --kind hash --partitions 2 --data none --placement auto");
-  const upstream = `--upstream ${(await Service.start()).address}`;
+  const upstream = `--memory keep --upstream ${(await Service.start()).address}`;
   const a = await spawn(`sidecar a ${upstream} --key-host --key-query t`);
   await a.says("listening");
   const b = await spawn(`sidecar b ${upstream} --key-path /t/:key`);

@@ -36,7 +36,7 @@ test("an unsuitable keyspace or a used port is one line, and no node registers",
   await verbs.must("keyspace create local");
   await verbs.must("keyspace create manual --data none");
   const used = await Service.start();
-  const sidecar = `sidecar mistaken --upstream ${await freeAddress()} --keyspace`;
+  const sidecar = `sidecar mistaken --memory keep --upstream ${await freeAddress()} --keyspace`;
   for (const [line, code, said, listen] of [
     ["gateway --keyspace missing", 3, "keyspace create missing --kind hash --data none"],
     [`${sidecar} local`, 2, "keyspace create NAME"],
@@ -74,7 +74,7 @@ test("a sidecar joins once its service answers, and the largest head passes two 
   await verbs.must(`keyspace create late ${SUITABLE}`);
   const service = new Service(await freeAddress());
   const sidecar = await spawn(
-    `sidecar late --keyspace late --upstream ${service.address} --zone z9`,
+    `sidecar late --keyspace late --memory keep --upstream ${service.address} --zone z9`,
   );
   const gateway = await spawn("gateway --keyspace late");
   await sidecar.says("waiting for service");
@@ -98,7 +98,7 @@ test("a sidecar joins once its service answers, and the largest head passes two 
 test("Node's own option lets larger headers pass two hops", async () => {
   await verbs.must(`keyspace create large ${SUITABLE}`);
   const [service, env] = [await Service.start(), { NODE_OPTIONS: "--max-http-header-size=90000" }];
-  const line = `sidecar l1 --keyspace large --upstream ${service.address}`;
+  const line = `sidecar l1 --keyspace large --memory keep --upstream ${service.address}`;
   const sidecar = await spawn(line, undefined, env);
   const gateway = await spawn("gateway --keyspace large", undefined, env);
   for (const one of [sidecar, gateway]) await one.says("listening");

@@ -16,7 +16,7 @@ import { POLL_MS } from "../../../library/node/life/running-requests.ts";
 import type { RangeTable } from "../../../library/node/ranges/range-table.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
 import type { UpstreamRequest } from "../../../library/proxy/upstream-request.ts";
-import { type MemoryMode, UNPROTECTED_REMEDY } from "./modes.ts";
+import type { MemoryMode } from "./modes.ts";
 import { RequestHold, type RequestHoldParts, type Verdict } from "./request-hold.ts";
 import { ServedKeys, type Tenure } from "./served-keys.ts";
 import type { Untouched } from "./untouched.ts";
@@ -81,7 +81,7 @@ export class MemoryGuard implements RangeParticipant {
   /** Pass this to `StorageNode.add`. */
   readonly attach = (ranges: RangeTable, turns: RestartTurns): this => {
     this.#ranges = ranges;
-    if (this.#parts.mode !== "unprotected") this.#turns = turns;
+    this.#turns = turns;
     for (const record of this.#granted()) this.onGranted(record);
     this.#report();
     return this;
@@ -135,7 +135,7 @@ export class MemoryGuard implements RangeParticipant {
     if (tenure !== undefined && this.#served?.isStale(tenure) === true) {
       this.#onReturn();
       this.#isAwaited = true;
-      if (this.#parts.mode !== "unprotected") return "hold";
+      return "hold";
     }
     if (this.#phase === "quieting" || this.#phase === "replacing") return "hold";
     if (tenure !== undefined) this.#served?.noteRequest(tenure);
@@ -148,12 +148,7 @@ export class MemoryGuard implements RangeParticipant {
   }
 
   #onReturn(): void {
-    const { logger, mode } = this.#parts;
-    if (mode !== "unprotected") return void (this.#phase === "serving" && this.#restart());
-    this.#served = undefined;
-    const problem =
-      "keys have come back from another instance, and a cache of them in the service is stale";
-    logger.warn("keysReturned", { problem, remedy: UNPROTECTED_REMEDY });
+    if (this.#phase === "serving") void this.#restart();
   }
 
   #granted(): RangeRecord[] {
@@ -238,7 +233,7 @@ export class MemoryGuard implements RangeParticipant {
     const { mode } = this.#parts;
     this.#processNumber++;
     this.#hasLostKeys = false;
-    if (mode === "restart" || mode === "unprotected") this.#served = new ServedKeys();
+    if (mode === "restart") this.#served = new ServedKeys();
   }
 }
 

@@ -8,6 +8,7 @@ import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import { checkLabels } from "../directory/nodes.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
+import { memoryModeOf } from "../../sidecar/memory/modes.ts";
 import type { SidecarFlags } from "./flags.ts";
 
 /** A stray word, as from a flag with a space in its value, must not be run as a program. */
@@ -61,20 +62,35 @@ export function checkSidecarFlags(flags: SidecarFlags, hasCommand: boolean): voi
   checkMemory(flags, hasCommand);
 }
 
-function checkMemory({ hooksPath, keepMemory, memory }: SidecarFlags, hasCommand: boolean): void {
+/** Only the user knows what the service keeps, and a wrong guess would lose writes (law 55). */
+function checkMemory(flags: SidecarFlags, hasCommand: boolean): void {
+  const { hooksPath, keepMemory, memory } = flags;
   if (keepMemory === true && (memory ?? "keep") !== "keep")
     throw usageError(`--keep-memory contradicts --memory ${memory}`, "give only one of them");
-  if (memory !== "preloaded") return;
-  if (!hasCommand) {
-    throw usageError(
-      "--memory preloaded needs a command, because the sidecar has to restart the service",
-      "give the service's command after --",
-    );
-  }
-  if (hooksPath !== undefined) {
+  if (memory === "preloaded" && hooksPath !== undefined) {
     throw usageError(
       "--memory preloaded restarts the service, and one with --hooks-path would lose unsaved state",
       "leave --memory out, and load each span anew in the acquired hook",
+    );
+  }
+  const mode = memoryModeOf(flags);
+  const withoutRestarts = "--memory keep if it caches nothing that changes, or --hooks-path";
+  if (mode === undefined) {
+    const withRestarts =
+      "--memory lazy if it caches a key at the key's first request, --memory preloaded if it " +
+      "caches keys sooner or you do not know, ";
+    throw usageError(
+      "the sidecar must be told what the service keeps in memory",
+      hasCommand
+        ? `give ${withRestarts}${withoutRestarts}`
+        : `give ${withoutRestarts}; for a cache without hooks, give --memory lazy or preloaded ` +
+            "and the service's command after --",
+    );
+  }
+  if (!hasCommand && mode !== "keep" && mode !== "hooks") {
+    throw usageError(
+      `--memory ${memory} needs a command, because the sidecar has to restart the service`,
+      `give the service's command after --, or else ${withoutRestarts}`,
     );
   }
 }

@@ -57,7 +57,8 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
 
 function addNodeFlags(sidecar: Command): Command {
   const memory =
-    "the service caches a key at its first request (lazy), sooner (preloaded), or never (keep)";
+    "the service caches a key at its first request (lazy), sooner (preloaded), or never (keep); " +
+    "required without --hooks-path";
   return sidecar
     .option(
       "--upstream <host:port>",
