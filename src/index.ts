@@ -17,6 +17,7 @@ export type { GrpcOptions } from "./library/node/grpc-handler.ts";
 export type { JoinOptions } from "./library/node/join-options.ts";
 export type { IncomingRange, OwnedRange } from "./library/fence/participant.ts";
 export { receiptOf } from "./library/node/moving/receipts.ts";
+export type { LeaveResult, UnflushedRange } from "./library/node/ranges/failed-flushes.ts";
 export type { IncomingEvents, NodeEvents } from "./library/node/ranges/participants.ts";
 export {
   type ForwardTarget,

@@ -235,6 +235,13 @@ groups:
         annotations:
           summary: "Storage node {{ $labels.subject }} cannot serve its ranges."
           runbook: docs/operate/runbook.md#cadastrenodeunready
+      - alert: CadastreFlushFails
+        expr: max by (job, subject) (cadastre_problems{kind="flushFails"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage node {{ $labels.subject }} cannot save the state of its ranges."
+          runbook: docs/operate/runbook.md#cadastreflushfails
       - alert: CadastreNodesCrashing
         expr: max by (job, kind, subject) (cadastre_problems{kind=~"releaseSuspect|rangeSuspect|nodeCrashing"})
         for: 1m

@@ -44,7 +44,7 @@ export interface Host {
   /** Returns undefined where there are no threads. */
   startRenewalThread(): RenewalThread | undefined;
   /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */
-  onSignals(signals: readonly NodeJS.Signals[], leave: () => Promise<void>): () => void;
+  onSignals(signals: readonly NodeJS.Signals[], leave: () => Promise<boolean>): () => void;
   /** Reports that the node at this address has an HTTP handler. */
   onHttpListener(address: string, listener: RequestListener | Server): void;
 }

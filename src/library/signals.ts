@@ -2,13 +2,15 @@
  * Signal handling for storage nodes. All nodes of a process share one listener per signal.
  *
  * Adding a listener turns off Node's default of exiting, so we restore it: once the nodes have
- * left, the process ends by the same signal. If the application has a listener of its own, it has
- * taken charge of exiting. The nodes still leave, and the application awaits `node.leave()`.
+ * left, the process ends by the same signal, or with exit code 1 if a node has given unsaved state
+ * up. If the application has a listener of its own, it has taken charge of exiting. The nodes still
+ * leave, and the application awaits `node.leave()`.
  */
 
 import { constants } from "node:os";
 
-type Leave = () => Promise<void>;
+/** Resolves to false if the node has given unsaved state up. */
+type Leave = () => Promise<boolean>;
 
 const subscribers = new Map<NodeJS.Signals, Set<Leave>>();
 /** Signals being handled. One Ctrl-C arrives twice under npm, from the terminal and from npm. */
@@ -39,10 +41,12 @@ function onSignal(signal: NodeJS.Signals): void {
 }
 
 async function leaveAll(signal: NodeJS.Signals, shouldExit: boolean): Promise<void> {
-  await Promise.allSettled([...(subscribers.get(signal) ?? [])].map((leave) => leave()));
+  const leaves = [...(subscribers.get(signal) ?? [])];
+  const results = await Promise.allSettled(leaves.map((leave) => leave()));
   handling.delete(signal);
   if (shouldExit || subscribers.get(signal)?.size === 0) stopListening(signal);
   if (!shouldExit) return;
+  if (results.some((one) => one.status === "fulfilled" && !one.value)) process.exit(1);
   process.kill(process.pid, signal);
   // Process 1 of a container ignores a signal that it has no listener for.
   process.exit(128 + constants.signals[signal]);

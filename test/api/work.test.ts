@@ -4,6 +4,8 @@ import { spansOverlap } from "../../src/common/base/span.ts";
 import type { KeyspaceOptions, WorkContext, WorkFunction, WorkOptions } from "../../src/index.ts";
 import { Application } from "./application.ts";
 
+const AGREES = { decideBounds: () => ({ kind: "agreed" }) } as const;
+
 async function workers(keyspace: KeyspaceOptions) {
   const app = await Application.start(keyspace);
   const [running, overlaps] = [new Map<WorkContext, string>(), [] as string[]];
@@ -101,29 +103,93 @@ test("a function that returns is not called again, and keeps its range", async (
   expect([calls, a.owns("any"), a.ranges().length]).toEqual([1, true, 1]);
 });
 
-test("a split or merge ends the old calls before the new ones begin, and ends the numbering", async () => {
-  const { app, overlaps, partitions, start, until } = await workers({});
-  await start("a");
+test("a split or merge ends the old calls before the new ones begin", async () => {
+  const { app, overlaps, start, until } = await workers({});
+  await start("a", undefined, AGREES);
   await until("a");
-  expect(partitions()).toEqual(new Set([0]));
   await app.split("m");
   await until("aa");
-  expect(partitions()).toEqual(new Set([undefined]));
   await app.merge();
   await app.pass(10_000);
   await until("a");
   expect([overlaps, app.warnings]).toEqual([[], []]);
 });
 
-test("a call is told the number of partitions, for as long as it is told its own", async () => {
+test("by default a worker keeps its numbered partitions, and says how to allow a split", async () => {
   const { app, running, start, until } = await workers({ splitAt: ["g", "p"] });
-  const told = () => [...running.keys()].map((one) => `${one.partition} of ${one.partitions}`);
   await start("a");
   await until("aaa");
-  expect(new Set(told())).toEqual(new Set(["0 of 3", "1 of 3", "2 of 3"]));
+  await app.askSplit("t");
+  await app.merge();
+  await app.pass(10_000);
+  const told = [...running.keys()].map((one) => `${one.partition} of ${one.partitions}`);
+  expect(new Set(told)).toEqual(new Set(["0 of 3", "1 of 3", "2 of 3"]));
+  const { ranges } = await app.cadastre.client.directory.listRanges({ keyspace: "kv" });
+  expect(ranges.at(-1)?.wish?.refusal).toContain("decideBounds");
+});
+
+test.each(["partition", "partitions"] as const)(
+  "in a keyspace that was split, a function that reads `%s` fails by name",
+  async (field) => {
+    const { app, start } = await workers({});
+    await app.split("m", true);
+    const numbers: unknown[] = [];
+    await start("a", (context) => numbers.push(context[field]));
+    await app.pass(5_000);
+    const { problems } = await app.cadastre.client.directory.getVerdict({});
+    expect(problems[0]?.cause).toContain("keyspace kv has no partition numbers");
+    expect([numbers, app.warnings[0]]).toEqual([[], expect.stringContaining("range.span")]);
+  },
+);
+
+test("a function that needs no number goes on working in such a keyspace, and splits", async () => {
+  const { app, running, start, until } = await workers({});
+  await app.split("m", true);
+  await start("a");
+  await until("aa");
   await app.split("t");
-  await until("aaaa");
-  expect(told().slice(2)).toEqual(["undefined of undefined", "undefined of undefined"]);
+  await until("aaa");
+  expect([...running.keys()].map((context) => ({ ...context }).partition)).toHaveLength(3);
+  expect(app.warnings).toEqual([]);
+});
+
+test.each([
+  { name: "throws", saveMs: 0, isLate: false },
+  { name: "is late", saveMs: 40_000, isLate: true },
+])("a function that $name in a hand-over for balance is started again", async (given) => {
+  const { app, overlaps, start, until } = await workers({ splitAt: ["m"] });
+  const [signals, ends] = [[] as AbortSignal[], [] as boolean[]];
+  let isDown = true;
+  const a = await start("a", async ({ signal, stopping }) => {
+    signals.push(signal);
+    while (!stopping.aborted) await app.pass(100);
+    if (!isDown) return;
+    await app.pass(given.saveMs);
+    ends.push(signal.aborted);
+    if (!given.isLate) throw new Error("no database");
+  });
+  await until("aa");
+  await start("b");
+  await app.until(() => ends.length > 0 && signals.length > 2);
+  const { problems } = await app.cadastre.client.directory.getVerdict({});
+  expect(problems).toMatchObject([{ kind: "flushFails", subject: "a" }]);
+  expect([a.ranges().length, signals.some(({ aborted }) => aborted)]).toEqual([2, false]);
+  isDown = false;
+  await app.pass(3 * given.saveMs);
+  await until("ab");
+  expect(overlaps).toEqual([]);
+});
+
+test("a stop in which the function throws says so, and waits for no second try", async () => {
+  const { app, start, until } = await workers({});
+  const a = await start("a", async ({ stopping }) => {
+    while (!stopping.aborted) await app.pass(100);
+    throw new Error("no database");
+  });
+  await until("a");
+  const startMs = app.clock.nowMs();
+  expect(await a.leave()).toMatchObject({ unflushed: [{ why: "its worker threw: no database" }] });
+  expect(app.clock.nowMs() - startMs).toBeLessThan(2_000);
 });
 
 test("bad arguments are refused with a remedy", async () => {

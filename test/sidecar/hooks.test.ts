@@ -6,7 +6,9 @@ import type {
   ParticipantEntry,
   Reshaped,
 } from "../../src/library/fence/participant.ts";
-import { Hooks } from "../../src/cli/sidecar/hooks.ts";
+import { FinalFlushError } from "../../src/library/node/ranges/failed-flushes.ts";
+import { VirtualClock } from "../../src/testing/index.ts";
+import { Hooks, type HooksOptions } from "../../src/cli/sidecar/hooks.ts";
 import { SpanQueue } from "../../src/cli/sidecar/span-queue.ts";
 import { there } from "../there.ts";
 import { eventually, Service } from "./support.ts";
@@ -18,7 +20,7 @@ function range(rangeId: string, start: number, end: number): OwnedRange {
 
 const [WHOLE, LEFT, RIGHT] = [range("l", 1, 3), range("l", 1, 2), range("r", 2, 3)];
 
-async function setUp(hookTimeoutMs = 60_000) {
+async function setUp(hookTimeoutMs = 60_000, more: Partial<HooksOptions> = {}) {
   const service = await Service.start();
   const warnings: string[] = [];
   const entries = new Map<OwnedRange, ParticipantEntry>();
@@ -40,6 +42,7 @@ async function setUp(hookTimeoutMs = 60_000) {
       health: { onAnswer: () => {}, onError: () => {} },
       isPastFlush: () => false,
       warn: (error) => void warnings.push(String(error)),
+      ...more,
     },
     table,
   );
@@ -91,7 +94,7 @@ test("a frozen service delays no hand-over, and hears of its loss afterwards", a
   const releasing = hooks.releasing(WHOLE);
   await eventually(() => expect(service.heard).toContain("releasing"));
   hooks.onService("silent");
-  await releasing;
+  await expect(releasing).rejects.toThrow(FinalFlushError);
   await hooks.lost(WHOLE);
   await expect(hooks.acquired(WHOLE)).rejects.toThrow("does not answer");
   thaw();
@@ -117,13 +120,31 @@ test("so may one that was frozen before it failed the check", async () => {
   expect(service.heard.at(-1)).toBe("releasing");
 });
 
-test("a hand-over without a flush is logged", async () => {
-  const { hooks, warnings } = await setUp();
+test("a frozen service has not flushed, and a dead one has nothing to flush", async () => {
+  const { hooks } = await setUp();
   await Promise.all([LEFT, RIGHT].map(hooks.acquired));
   await hooks.releasing(LEFT);
   hooks.onService("silent");
+  await expect(hooks.releasing(RIGHT)).rejects.toThrow("does not answer its releasing hook");
+  hooks.onService("gone");
   await hooks.releasing(RIGHT);
-  expect(warnings).toEqual([expect.stringContaining("range r is handed over without")]);
+});
+
+test("an overdue flush is awaited while its range is owned, and holds up no other hook", async () => {
+  const clock = new VirtualClock();
+  const { hooks, service } = await setUp(1_000, { timers: clock, hookConcurrency: 1 });
+  const lease = new AbortController();
+  const owned = { ...LEFT, signal: lease.signal };
+  await hooks.acquired(owned);
+  service.freeze("releasing");
+  let error: unknown;
+  const releasing = hooks.releasing(owned).catch((thrown: unknown) => (error = thrown));
+  await eventually(() => expect(service.heard).toContain("releasing"));
+  await clock.advance(10_000);
+  await hooks.acquired(RIGHT);
+  expect(error).toBeUndefined();
+  lease.abort();
+  expect(String(await releasing)).toContain("no answer within 1000 ms");
 });
 
 test("a flush that is still queued when its range is lost is never sent", async () => {

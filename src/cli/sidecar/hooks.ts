@@ -18,6 +18,7 @@ import type {
   RangeParticipant,
   Reshaped,
 } from "../../library/fence/participant.ts";
+import { FinalFlushError } from "../../library/node/ranges/failed-flushes.ts";
 import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
 import { callService, type Upstream } from "./call-service.ts";
 import { IncomingHooks } from "./incoming-hooks.ts";
@@ -44,6 +45,12 @@ interface Told {
   readonly range: OwnedRange;
   /** The service's process that has loaded the range. undefined: it has yet to hear of it. */
   process: AbortSignal | undefined;
+}
+
+interface PostSignals {
+  readonly calledOff?: AbortSignal;
+  /** The hook does not time out before this has aborted. */
+  readonly awaitedUntil?: AbortSignal;
 }
 
 const EVERYTHING: RangeFields = { rangeId: "", span: WHOLE_SPAN, epoch: 0, epochFloor: 0 };
@@ -126,7 +133,7 @@ export class Hooks implements RangeParticipant {
       post: async ({ epochFloor, rangeId, signal, span }, preparation) => {
         if (process.aborted) throw new Error("the service has restarted");
         const fields = { range: rangeId, span: spanText(span), epochFloor: String(epochFloor) };
-        await this.#post("incoming", { ...fields, preparation }, signal);
+        await this.#post("incoming", { ...fields, preparation }, { calledOff: signal });
       },
       // Without a span, the service cannot take this for a range that it has acquired since.
       cancel: (preparation) => this.#deliver("cancelled", { preparation }, process),
@@ -155,24 +162,38 @@ export class Hooks implements RangeParticipant {
     });
   }
 
-  /** Rejects if the service fails, but does not wait for one that is dead or frozen. */
+  /** Rejects if the service fails or is frozen. A service that has died has nothing to save. */
   async releasing(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
     const { signal } = this.#contact;
+    let answer: Promise<void> | undefined;
     const flush = async (): Promise<void> => {
       // Once the range is lost, a flush could overwrite the next owner's data.
       const told = toldOf(entry);
-      if (told?.range !== range || !isLoaded(told) || this.#contact.signal.aborted) return;
+      if (told?.range !== range || !isLoaded(told) || signal.aborted) return;
       this.unflushed.onLoaded(range);
       this.flushCount++;
-      await this.#post("releasing", rangeToJson(range)).finally(() => this.flushCount--);
-      this.unflushed.onSettled(range);
+      answer = this.#flush(range);
+      // An overdue flush gives up its place in the queue, so that other ranges get their hooks.
+      const timed = limited(answer, this.#timers, this.#options.hookTimeoutMs);
+      await timed.finally(() => this.flushCount--);
     };
     // Only a flush has a deadline, after which state is lost.
-    await this.#whileInContact(this.#queue.run(range.span, flush, true));
+    await this.#whileInContact(this.#queue.run(range.span, flush, true).then(() => answer));
     if (!signal.aborted || this.#process.signal.aborted) return;
-    const what = `range ${range.rangeId} is handed over without a finished releasing hook`;
-    const remedy = "if it is only busy, raise --health-timeout";
-    this.#options.warn(new Error(`${what}, because the service does not answer; ${remedy}`));
+    throw new FinalFlushError(
+      "the service does not answer its releasing hook; if it is only busy, raise --health-timeout",
+    );
+  }
+
+  resumed(entry: ParticipantEntry): void {
+    const told = toldOf(entry);
+    if (told !== undefined && isLoaded(told)) this.unflushed.onLoaded(told.range);
+  }
+
+  /** A second flush must not run beside this one, so it times out only once the range is lost. */
+  async #flush(range: OwnedRange): Promise<void> {
+    await this.#post("releasing", rangeToJson(range), { awaitedUntil: range.signal });
+    this.unflushed.onSettled(range);
   }
 
   lost(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
@@ -250,7 +271,8 @@ export class Hooks implements RangeParticipant {
     });
   }
 
-  async #post(event: HookEvent, fields: object, calledOff?: AbortSignal): Promise<void> {
+  async #post(event: HookEvent, fields: object, signals: PostSignals = {}): Promise<void> {
+    const { awaitedUntil, calledOff } = signals;
     const { health, hooksPath: path, hookTimeoutMs, id, keyspace, upstream } = this.#options;
     const body = JSON.stringify({ event, node: id, keyspace, ...fields });
     const headers = { "content-type": "application/json", "cadastre-event": event };
@@ -258,11 +280,10 @@ export class Hooks implements RangeParticipant {
     const call = linkAborts(this.#process.signal, calledOff);
     try {
       const options = { method: "POST", path, headers, signal: call.signal };
-      const ended = await limited(
-        (this.#options.call ?? callService)(upstream, options, body),
-        this.#timers,
-        hookTimeoutMs,
-      );
+      const answer = (this.#options.call ?? callService)(upstream, options, body);
+      let ended = await limited(answer, this.#timers, hookTimeoutMs);
+      while (ended.kind === "timedOut" && awaitedUntil?.aborted === false)
+        ended = await limited(answer, this.#timers, hookTimeoutMs, awaitedUntil);
       if (ended.kind !== "answered") throw new Error(`no answer within ${hookTimeoutMs} ms`);
       health.onAnswer();
       const { headers: answered, statusCode = 0 } = ended.value;

@@ -42,6 +42,7 @@ export type ProblemKind =
   | "rangeSuspect"
   | "nodeCrashing"
   | "nodeUnready"
+  | "flushFails"
   | "nodeSilent"
   | "storeFails"
   | "storeReplaced"
@@ -208,6 +209,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `node ${subject} is not ready for ${count ? `${counted(count, "range")} of ` : ""}${keyspace}`,
     "fix the cause on the node, which is then used again without a restart",
+  ],
+  flushFails: ({ count, keyspace, subject }) => [
+    "warning",
+    `node ${subject} cannot save ${counted(count, "range")} of ${keyspace}, so balancing waits`,
+    "fix the cause or raise drainMs before you stop or drain it, which would lose unsaved state",
   ],
   nodeDown: ({ subject }) => [
     "notice",

@@ -10,6 +10,7 @@ import { type ProblemKind, SERVER_SUBJECT } from "./problems.ts";
 const NODE_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
   "certificateExpiring",
   "diskLow",
+  "flushFails",
   "foreignData",
   "nodeCrashing",
   "nodeDown",

@@ -87,6 +87,9 @@ export interface RangeParticipant {
   lost?(range: OwnedRange, entry: ParticipantEntry): unknown;
   reshaped?(ranges: Reshaped<OwnedRange>, entries: Reshaped<ParticipantEntry>): unknown;
 
+  /** The range's flush has failed or was late, and the range stays with the state that it has. */
+  resumed?(entry: ParticipantEntry): void;
+
   /** The participant's present listeners for `incoming`. While there are none, it is not asked. */
   incomingListeners?(): readonly ((range: IncomingRange) => unknown)[];
 

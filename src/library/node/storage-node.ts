@@ -50,6 +50,7 @@ import type { RestartTurns } from "./life/restart-turns.ts";
 import type { ServiceFaults } from "./life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
+import type { LeaveResult } from "./ranges/failed-flushes.ts";
 import type { IncomingEvents, NodeEvents } from "./ranges/participants.ts";
 import type { RangeTable } from "./ranges/range-table.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
@@ -103,7 +104,9 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
     parts.life.ranges.add(misplacedRangeWarner(parts, warn));
     StorageNode.reportListenersOf(this, this);
-    this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
+    this.#unsubscribe = host.onSignals(leaveOnSignals || [], async () => {
+      return (await this.leave()).unflushed.length === 0;
+    });
   }
 
   /**
@@ -303,14 +306,15 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   /**
    * Hands the ranges to other nodes, releases those that nobody takes, and stops. Keep your server
    * listening until it resolves. Further calls wait for the first. If the cluster is unavailable,
-   * it still resolves, and the leases expire.
+   * it still resolves, and the leases expire. The result lists the ranges that were not saved.
    */
-  async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+  async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<LeaveResult> {
     warnOfLeaveOptions(options, this.#parts.host.log);
     const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
     const statedMs = options.timeoutMs ?? this.#parts.options.leaveTimeoutMs;
-    return this.#leave(timeoutMs, statedMs !== undefined);
+    await this.#leave(timeoutMs, statedMs !== undefined);
+    return { unflushed: this.#parts.life.failedFlushes.givenUp };
   }
 
   #leave(timeoutMs: number, isStated: boolean): Promise<void> {

@@ -13,14 +13,17 @@ import { localRefusal } from "../client/errors.ts";
 import type { Signal } from "../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
 import { type CutCause, POLL_MS, type RunningRequest } from "../node/life/running-requests.ts";
-import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
+import type { ProxiedOperation } from "../node/operations.ts";
 import { BROKEN, type Call, MOVED, type OpenUpstream } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
 
 /**
- * A hand-over waits so long for a write whose caller has left, because the service is still at it.
+ * A write whose caller has left counts as running until the service has ended its response (law
+ * 56). Some handlers never do that, and must not keep their range and their connection for ever.
  */
-const ORPHAN_MS = 10_000;
+const ABANDONED_MS = 900_000;
+/** From this time on, such a write leaves its place in `maxInFlight` to others, as a poll does. */
+const ABANDONED_PLACE_MS = 10_000;
 /**
  * A planned change leaves a new WebSocket open for so long. Socket.IO pauses its polling while it
  * upgrades, and if the socket closes just then, it hears nothing until its heartbeat times out.
@@ -37,7 +40,7 @@ export interface UpstreamOptions {
   /** Set if the admitted request has an id that another could repeat. */
   readonly operation?: ProxiedOperation | undefined;
   readonly onAccepted?: (() => void) | undefined;
-  /** Called if the admitted request is a read that the service has long left unanswered. */
+  /** Called if the admitted request is a read or an abandoned write, and long unanswered. */
   readonly onLongPoll?: (() => void) | undefined;
 }
 
@@ -56,6 +59,7 @@ export abstract class UpstreamRequest implements OpenUpstream {
   readonly #options: UpstreamOptions;
   #resolve: ((outcome: Outcome) => void) | undefined;
   #isAnnounced = false;
+  #isOpenEnded = false;
   #orphanedAtMs = Infinity;
   #settledAtMs = Infinity;
 
@@ -79,13 +83,17 @@ export abstract class UpstreamRequest implements OpenUpstream {
     if (this.isSettledStream) this.#options.admitted?.yieldToHandOver();
     if (this.ageMs >= POLL_MS && this.isReached && this.#options.admitted?.isMovable === true)
       this.#options.onLongPoll?.();
-    if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) this.#lookAtOrphan();
+    const abandonedMs = this.ageMs - this.#orphanedAtMs;
+    if (abandonedMs > ABANDONED_MS) this.cut("the caller has left");
+    else if (abandonedMs > ABANDONED_PLACE_MS && !this.isCommitted) this.#options.onLongPoll?.();
     if (this.mayWrite() && this.isAccepted && this.ageMs > LOOK_MS) this.#announce();
   }
 
   onCallerGone(): void {
     const { method, request } = this.call;
-    const isWorking = this.isReached && (!this.isCommitted || this.#isWatched) && request.complete;
+    // Closing an event stream is how its caller cancels it, and it may have no other end.
+    const isCancelled = this.#isOpenEnded && !this.#isWatched;
+    const isWorking = this.isReached && !isCancelled && request.complete;
     if (isWorking && this.#options.admitted && !isReadMethod(method))
       this.#orphanedAtMs = this.ageMs;
     else this.cut("the caller has left");
@@ -104,7 +112,7 @@ export abstract class UpstreamRequest implements OpenUpstream {
 
   /** The caller has left, and the response is read only to see its end. */
   protected get isDiscarding(): boolean {
-    return this.#orphanedAtMs < Infinity && this.#isWatched;
+    return this.#orphanedAtMs < Infinity && (!this.#isOpenEnded || this.#isWatched);
   }
 
   protected get isServedHere(): boolean {
@@ -164,6 +172,7 @@ export abstract class UpstreamRequest implements OpenUpstream {
   /** Events that answer a write are its result, which no reconnect could fetch again. */
   protected commit(isOpenEnded: boolean): void {
     this.isCommitted = true;
+    this.#isOpenEnded = isOpenEnded;
     this.isStream = isOpenEnded && isReadMethod(this.call.method);
     this.endPoll();
     if (this.#options.operation) this.#options.operation.isAnswered = true;
@@ -204,12 +213,6 @@ export abstract class UpstreamRequest implements OpenUpstream {
       ? localRefusal("TRANSIENT", why, { retryAfterMs: 1, metadata: { cause: MOVED } })
       : localRefusal("UNCERTAIN", why);
     return { refusal, isAnswered: true };
-  }
-
-  #lookAtOrphan(): void {
-    const isKept = this.#isWatched && this.ageMs - this.#orphanedAtMs <= UNATTENDED_MS;
-    if (isKept) this.#options.admitted?.yieldToHandOver();
-    else this.cut("the caller has left");
   }
 
   /** Tells the forwarding proxy, with status 102, that the request is accepted. */

@@ -15,6 +15,7 @@ import type {
   Reshaped,
 } from "../fence/participant.ts";
 import { toError } from "../errors.ts";
+import { FinalFlushError } from "../node/ranges/failed-flushes.ts";
 import { PendingLosses } from "../node/ranges/pending-losses.ts";
 import { discardPrepared } from "../node/ranges/prepared.ts";
 import type { PreparationFailure } from "../node/ranges/range-entry.ts";
@@ -29,9 +30,9 @@ const LEASE_LOOK_MS = 20;
 
 /** What a worker's function is told about its range. */
 export interface WorkContext {
-  /** The range's number, from 0 in key order. undefined: ranges have been split or merged. */
+  /** The range's number, from 0 in key order. Reading it throws if ranges were split or merged. */
   readonly partition: number | undefined;
-  /** How many partitions the keyspace has. undefined exactly when `partition` is. */
+  /** How many partitions the keyspace has. Reading it throws when reading `partition` does. */
   readonly partitions?: number | undefined;
   /** `range.prepared` is the result of the worker's `incoming` listener, if there is one. */
   readonly range: OwnedRange;
@@ -46,7 +47,7 @@ export interface WorkContext {
 /** The function that a worker runs for each range that it owns. Its promise is awaited. */
 export type WorkFunction = (context: WorkContext) => unknown;
 
-type Numbering = Pick<WorkContext, "partition" | "partitions">;
+type Numbering = Readonly<Record<"partition" | "partitions", number>>;
 
 export interface RunsParts {
   readonly keyspace: string;
@@ -55,7 +56,11 @@ export interface RunsParts {
   readonly timers: Timers;
   /** How long a call may take to return once it is told to stop. */
   readonly releaseMs: number;
-  readonly numberingOf: (range: OwnedRange, stopping: AbortSignal) => Promise<Numbering>;
+  /** Resolves to undefined if ranges of the keyspace have been split or merged. */
+  readonly numberingOf: (
+    range: OwnedRange,
+    stopping: AbortSignal,
+  ) => Promise<Numbering | undefined>;
   readonly mayStart: (range: OwnedRange) => boolean;
   readonly onFailure: (range: OwnedRange, failure: PreparationFailure | undefined) => void;
   readonly onReshaped: () => void;
@@ -65,9 +70,9 @@ export interface RunsParts {
 /** A range's `application` state. */
 interface Run {
   readonly range: OwnedRange;
-  readonly lost: LinkedAbort;
   readonly stopping: LinkedAbort;
-  readonly done: Promise<void>;
+  /** Resolves to the error of a call that has failed after it was told to stop. */
+  readonly done: Promise<Error | undefined>;
 }
 
 export class Runs implements RangeParticipant {
@@ -91,50 +96,49 @@ export class Runs implements RangeParticipant {
 
   acquired(range: OwnedRange, entry: ParticipantEntry): void {
     if (runOf(range, entry) !== undefined || range.signal.aborted) return;
-    const lost = linkAborts(range.signal);
-    const stopping = linkAborts(lost.signal);
-    setMaxListeners(Infinity, lost.signal, stopping.signal);
-    const done = this.#run(range, { stopping: stopping.signal, signal: lost.signal });
-    entry.application = { range, lost, stopping, done } satisfies Run;
+    const stopping = linkAborts(range.signal);
+    setMaxListeners(Infinity, stopping.signal);
+    const done = this.#run(range, stopping.signal);
+    entry.application = { range, stopping, done } satisfies Run;
     stopping.signal.addEventListener("abort", () => this.#ending.add(range, done));
   }
 
   reshaped(ranges: Reshaped<OwnedRange>, { after, before }: Reshaped<ParticipantEntry>): void {
     this.#parts.onReshaped();
-    for (const entry of before) void this.releasing(entry.range, entry);
+    for (const entry of before) runOf(entry.range, entry)?.stopping.abort();
     after.forEach((entry, at) => this.acquired(ranges.after[at] ?? entry.range, entry));
   }
 
-  /**
-   * Resolves when the call has returned. One that takes too long is told that its lease is lost.
-   */
+  /** Resolves when the call has returned, and rejects if it has thrown instead of saving. */
   async releasing(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
-    const { releaseMs, timers } = this.#parts;
     const run = runOf(range, entry);
-    if (run === undefined) return;
-    run.stopping.abort();
-    const ended = await limited(run.done, timers, releaseMs, run.lost.signal);
-    if (ended.kind === "timedOut") run.lost.abort();
-    await run.done;
+    run?.stopping.abort();
+    const error = await run?.done;
+    if (error !== undefined) throw new FinalFlushError(`its worker threw: ${error.message}`);
+  }
+
+  /** The call was stopped for a hand-over that did not happen, so the work starts again. */
+  resumed(entry: ParticipantEntry): void {
+    const { range } = entry;
+    const run = runOf(range, entry);
+    if (run?.stopping.signal.aborted !== true) return;
+    run.stopping.release();
+    entry.application = undefined;
+    discardPrepared(range);
+    this.acquired(range, entry);
   }
 
   whenIdle(): Promise<void> {
     return this.#ending.all();
   }
 
-  async #run(range: OwnedRange, signals: Pick<WorkContext, "signal" | "stopping">): Promise<void> {
+  async #run(range: OwnedRange, stopping: AbortSignal): Promise<Error | undefined> {
     const { clock, mayStart, numberingOf, onFailure, timers, warn, work } = this.#parts;
-    const { stopping } = signals;
     const isStopping = (): boolean => stopping.aborted;
     const later = (ms: number, run: () => void, signal: AbortSignal): void =>
       void sleep(timers, ms, signal).then(() => signal.aborted || run());
     await this.#awaitEarlier(range, stopping);
-    const context = {
-      ...(await numberingOf(range, stopping)),
-      range,
-      fenceToken: range.fenceToken,
-      ...signals,
-    };
+    const context = contextOf(range, stopping, await numberingOf(range, stopping));
     const onWorking = (): void => {
       this.#isFailing = false;
       onFailure(range, undefined);
@@ -155,11 +159,12 @@ export class Runs implements RangeParticipant {
       try {
         await work(context);
         if (!isStopping()) onWorking();
-        return;
+        return undefined;
       } catch (thrown) {
         const error = toError(thrown);
-        if (!isStopping() || error.name !== "AbortError") warn(error);
-        if (isStopping()) return;
+        if (isStopping() && error.name === "AbortError") return undefined;
+        warn(error);
+        if (isStopping()) return error;
         discardPrepared(range);
         const isLast = retry.failures + 1 >= FAILURES_MAX;
         const why = isLast ? `its worker threw: ${error.message}` : undefined;
@@ -173,6 +178,7 @@ export class Runs implements RangeParticipant {
       await retry.wait();
     }
     discardPrepared(range);
+    return undefined;
   }
 
   async #awaitEarlier(range: OwnedRange, stopping: AbortSignal): Promise<void> {
@@ -188,6 +194,25 @@ export class Runs implements RangeParticipant {
     await earlier;
     onFailure(range, undefined);
   }
+}
+
+/**
+ * A function that selects its work by a number which its range lacks would do nothing, without any
+ * error. So reading the number throws. Logging or spreading the context does not read it.
+ */
+function contextOf(range: OwnedRange, stopping: AbortSignal, numbering?: Numbering): WorkContext {
+  const context = { range, fenceToken: range.fenceToken, stopping, signal: range.signal };
+  if (numbering !== undefined) return { ...numbering, ...context };
+  const get = (): never => {
+    throw new Error(
+      `keyspace ${range.keyspace} has no partition numbers, because it was split or merged; ` +
+        "select the work by range.span, or run the workers on a new keyspace",
+    );
+  };
+  return Object.defineProperties(context as WorkContext, {
+    partition: { get },
+    partitions: { get },
+  });
 }
 
 function runOf(range: OwnedRange, { application }: ParticipantEntry): Run | undefined {

@@ -5,10 +5,13 @@
 
 import { EventEmitter } from "node:events";
 import type { Key } from "../../common/base/key.ts";
+import type { KeyspaceRecord } from "../../common/wire/api.ts";
+import type { BoundsDecision } from "../fence/group/wishes.ts";
 import type { OwnedRange } from "../fence/participant.ts";
 import { isName } from "../claim.ts";
 import type { Host } from "../host.ts";
 import { drainTimesOf } from "../node/join-options.ts";
+import type { LeaveResult } from "../node/ranges/failed-flushes.ts";
 import type { IncomingEvents, NodeEvents } from "../node/ranges/participants.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
@@ -54,10 +57,14 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
     // A worker has no requests, so a `drainMs` that it is given is the time for its function.
     const { drainMs, releaseMs } = drainTimesOf(options);
     const limitMs = options.drainMs === undefined ? releaseMs : drainMs;
-    const joined = { ...options, address: "", keyspaces: [keyspace], reportLoad: false };
-    const node = await StorageNode.join(host, joined, onStopped, (...made) =>
-      attachRuns(host, { keyspace, work, releaseMs: limitMs }, ...made),
-    );
+    let keyspaces: NodeInsides["keyspaces"] | undefined;
+    const { decideBounds = () => keepPartitions(keyspaces?.get(keyspace)) } = options;
+    const own = { address: "", keyspaces: [keyspace], reportLoad: false, decideBounds };
+    const joined = { ...options, ...own };
+    const node = await StorageNode.join(host, joined, onStopped, (made, insides) => {
+      keyspaces = insides.keyspaces;
+      return attachRuns(host, { keyspace, work, releaseMs: limitMs }, made, insides);
+    });
     return new Worker(node, keyspace, host);
   }
 
@@ -72,7 +79,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
   }
 
   /** Stops every call, waits for it, and hands its range to another worker. */
-  leave(options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
+  leave(options?: { readonly timeoutMs?: number | undefined }): Promise<LeaveResult> {
     return this.#node.leave(options);
   }
 
@@ -80,6 +87,16 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
   abandon(): Promise<void> {
     return this.#node.abandon();
   }
+}
+
+/** One split or merge would end the numbering of all the keyspace's partitions. */
+function keepPartitions(record: KeyspaceRecord | undefined): BoundsDecision {
+  const isKnown = record !== undefined && record.uncounted !== true;
+  if (isKnown && record.partitions === undefined) return { kind: "agreed" };
+  const why =
+    "workers keep their partitions, whose numbers a split or merge would end; if the function " +
+    'selects its work by range.span, give work decideBounds: () => ({ kind: "agreed" })';
+  return { kind: "refused", why };
 }
 
 /** Returns a function that waits for the calls that have been told to stop. */
@@ -103,7 +120,9 @@ function attachRuns(
       }
       const record = keyspaces.get(range.keyspace);
       const partition = record && partitionOf(record, range);
-      return { partition, partitions: partition === undefined ? undefined : record?.partitions };
+      const partitions = record?.partitions;
+      if (partition === undefined || partitions === undefined) return undefined;
+      return { partition, partitions };
     },
     mayStart: ({ keyspace, rangeId, span }) =>
       node.seat.isHeld(keyspace, span.startKey) && ranges.inUse(rangeId)?.status.closedCount === 0,

@@ -1,5 +1,6 @@
 // Long polls, streamed answers and requests that crash their service, while ranges move.
 import http from "node:http";
+import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import { openCallsOf } from "../../../src/library/proxy/listeners.ts";
@@ -37,6 +38,32 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     there(it.seen[0]).response.end("data: 2\n\n");
     expect(await answer).toBe("data: 1\n\ndata: 2\n\n");
     await it.world.until(() => it.b.node.ranges().length === 1);
+  });
+
+  test.each([
+    { name: "without a response", begin: () => {} },
+    { name: "whose response has begun", begin: (out: http.ServerResponse) => out.write("begun") },
+  ])("balancing waits for an abandoned write $name, and stalls no other", async ({ begin }) => {
+    const writes: Handler = ({ method }, response, id) =>
+      method === "POST" ? begin(response) : response.end(id);
+    const it = await fleet(face, writes, { ...SLOW, partitions: 2 });
+    await it.world.cadastre.client.ownership.drainNode({ nodeId: "b" });
+    await it.world.until(() => it.a.node.ranges().length === 2);
+    const caller = new AbortController();
+    const paths = Array.from({ length: 8 }, (_, at) => `/t/k${at}`);
+    const sent = paths.map((path) =>
+      send(it[entry], path, { method: "POST", signal: caller.signal }).catch(() => {}),
+    );
+    await it.world.until(() => it.seen.length === paths.length);
+    await it.world.pass(1_000);
+    caller.abort();
+    await Promise.all(sent);
+    await it.world.cadastre.client.ownership.drainNode({ nodeId: "b", undrain: true });
+    await it.world.pass(90_000);
+    for (const path of paths) expect((await send(it[entry], path)).body).toBe("a");
+    for (const { response } of it.seen) response.end();
+    await it.world.until(() => it.b.node.ranges().length === 1);
+    expect(it.warnings).toEqual([]);
   });
 
   test("a long poll follows its key through more hand-overs than any limit allows", async () => {
@@ -221,4 +248,14 @@ test.each([
   expect((await send(port)).status).toBe(status);
   for (const response of held) response.end();
   expect(new Set((await Promise.all(sent)).map((one) => one.status))).toEqual(new Set([200]));
+});
+
+test.each<[string, Handler]>([
+  ["a piped stream", (_, response) => new PassThrough().pipe(response).write("begun")],
+  ["events", (_, response) => response.setHeader("content-type", "text/event-stream").write("a")],
+])("a write that answers with %s ends when its caller leaves", async (_, handler) => {
+  const it = await fleet("middleware", handler, SLOW);
+  (await open(it.a, undefined, { method: "POST" })).destroy();
+  await it.world.grant(it.b.node);
+  expect(it.warnings).toEqual([]);
 });

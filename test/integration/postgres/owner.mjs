@@ -51,7 +51,7 @@ async function work(context) {
 
 const cadastre = connect(endpoint);
 if (keyspace === "workers") {
-  await cadastre.work(keyspace, work, { id });
+  await cadastre.work(keyspace, work, { id, decideBounds: () => ({ kind: "agreed" }) });
 } else {
   const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, keyspaces: [keyspace] });
   const handler = async (context) => ({ body: `${await increment(context, context.key)}` });

@@ -33,7 +33,8 @@ export function registerLifeCycle(node: Command, context: CliContext, world: Ver
   )
     .option(
       "--wait",
-      "wait until it owns no range and has deleted its old copies; exit 4 if it cannot",
+      "wait until it owns no range and has deleted its old copies; exit 4 if it cannot, or if it " +
+        "gave unsaved state up",
     )
     .action((id: string, options: { readonly wait?: boolean }) =>
       drainNode(world, context, id, options.wait === true),
@@ -68,7 +69,7 @@ async function drainNode(
     await client.ownership.drainNode({ nodeId }, call);
     const done = `${nodeId} is draining`;
     const describe = (): Promise<DescribeNodeAnswer> =>
-      client.ownership.describeNode({ nodeId, ...WITH_OLD_COPIES }, call);
+      client.ownership.describeNode({ nodeId, ...WITH_OLD_COPIES, countUnflushed: true }, call);
     const isRunning = async (): Promise<boolean> =>
       nodeNamed((await listAllNodes(client, call)).nodes, nodeId).sessionOpen;
     const progress: DrainProgress = {
@@ -80,6 +81,7 @@ async function drainNode(
     const node = waits
       ? await untilDrained(world, context, progress)
       : await afterChange(done, describe());
+    if (waits && node.rangesUnflushed) throw unflushedError(nodeId, node);
     const staying = stayingText(node);
     if (waits && staying !== undefined) {
       throw new CliError({
@@ -104,6 +106,17 @@ async function drainNode(
         waits && oldCopies > 0 ? stoppedText(nodeId, oldCopies) : drainText(nodeId, node),
     });
     notePartial(context, node);
+  });
+}
+
+function unflushedError(nodeId: string, node: DescribeNodeAnswer): CliError {
+  const ranges = countText(node.rangesUnflushed ?? 0, "range");
+  const staying = stayingText(node);
+  const state = staying === undefined ? "is drained, but" : `keeps ${staying}, and`;
+  return new CliError({
+    message: `${nodeId} ${state} gave up the unsaved state of ${ranges}: ${node.unflushedWhy}`,
+    remedy: "its warnings name the ranges; fix the cause before you drain another node",
+    exit: EXIT.conflict,
   });
 }
 

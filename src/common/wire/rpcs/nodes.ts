@@ -5,7 +5,7 @@
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
 import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
-import { LABELS_MAX, SERVED_KEYSPACES_MAX } from "../limits.ts";
+import { LABELS_MAX, SERVED_KEYSPACES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, flag, string, text, uint64 } from "../protobuf/scalars.ts";
@@ -327,6 +327,8 @@ export interface DescribeNodeRequest extends PartialRequest {
   readonly nodeId: string;
   /** Asks for `oldCopies` and `oldCopiesKept` too. */
   readonly countOldCopies?: boolean | undefined;
+  /** Also fills in `rangesUnflushed` and `unflushedWhy`. */
+  readonly countUnflushed?: boolean | undefined;
 }
 
 export interface DescribeNodeAnswer extends PartialAnswer {
@@ -342,6 +344,9 @@ export interface DescribeNodeAnswer extends PartialAnswer {
   readonly oldCopies?: number | undefined;
   /** The part of `oldCopies` that the node has not been told to delete yet. */
   readonly oldCopiesKept?: number | undefined;
+  /** Ranges that have left without their unsaved state, since the node was last granted one. */
+  readonly rangesUnflushed?: number | undefined;
+  readonly unflushedWhy?: string | undefined;
 }
 
 export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAnswer> = unary(
@@ -354,7 +359,12 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
     group: "any",
     needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
     onSplit: "byHandler",
-    request: message({ nodeId: name, allowPartial: flag, countOldCopies: flag }),
+    request: message({
+      nodeId: name,
+      allowPartial: flag,
+      countOldCopies: flag,
+      countUnflushed: flag,
+    }),
     answer: message({
       header,
       incarnation: uint64({ min: 1 }),
@@ -365,6 +375,8 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
       rangesManual: uint64(),
       oldCopies: optional(uint64()),
       oldCopiesKept: optional(uint64()),
+      rangesUnflushed: optional(uint64()),
+      unflushedWhy: optional(text({ max: 2 * WHY_CHARS_MAX })),
       unavailableGroups,
     }),
   },

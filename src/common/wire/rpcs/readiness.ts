@@ -72,6 +72,17 @@ export interface RestartState {
   readonly ticket: number;
 }
 
+/** The node's ranges of one keyspace, in all shards, whose last flush has not succeeded. */
+export interface FailedFlush {
+  readonly keyspace: string;
+  readonly count: number;
+  /** The cause and the age of the oldest failure. */
+  readonly why: string;
+  readonly forMs: number;
+  /** They have left without their unsaved state. Otherwise the node goes on serving them. */
+  readonly isGivenUp: boolean;
+}
+
 export interface ReportReadinessRequest {
   readonly owner: Owner;
   readonly group: GroupId;
@@ -91,6 +102,7 @@ export interface ReportReadinessRequest {
   readonly incomingMax?: number | undefined;
   /** The incoming ranges that it has finished loading, or has given up on. */
   readonly preparedAskIds?: readonly number[] | undefined;
+  readonly failedFlushes?: readonly FailedFlush[] | undefined;
 }
 
 /** A range that the node may load now, because the leader plans to hand it over to the node. */
@@ -137,6 +149,13 @@ const incomingAsk = message<IncomingAsk>({
   span,
   limitMs: uint64(),
   epochFloor: uint64(),
+});
+const failedFlush = message<FailedFlush>({
+  keyspace: name,
+  count: uint32(),
+  why,
+  forMs: uint64(),
+  isGivenUp: bool,
 });
 const keyspaceReadiness = message<KeyspaceReadiness>({
   keyspace: name,
@@ -190,6 +209,7 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       canPaceStop: flag,
       incomingMax: optional(uint32()),
       preparedAskIds: optional(list(uint64(), { max: ITEMS_MAX })),
+      failedFlushes: optional(list(failedFlush, { max: ITEMS_MAX })),
     }),
     answer: message({
       header,

@@ -40,7 +40,7 @@ export function putOffText({ ownerId, putOffMs }: RangeView): string | undefined
   return (
     `${ownerId} put its hand-over off or did not answer, ` +
     `and may be asked again in ${seconds(putOffMs)}; ` +
-    "a range stays while its requests take longer than its owner's drainMs"
+    "a range stays while its requests take longer than its owner's drainMs, or its flush fails"
   );
 }
 

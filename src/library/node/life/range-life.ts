@@ -17,6 +17,7 @@ import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { JoinOptions } from "../join-options.ts";
 import { NodeQueue, type NodeQueueParts } from "../node-queue.ts";
 import { Drain } from "../ranges/drain.ts";
+import { FailedFlushes } from "../ranges/failed-flushes.ts";
 import { isInUse } from "../ranges/lifecycle.ts";
 import { entryOf } from "../ranges/range-index.ts";
 import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
@@ -36,8 +37,10 @@ const MERGE_MS = 2_000;
 const COPIED_DRAIN_MS = 20_000;
 const HAND_OVERS_PER_TURN = 2_000;
 const STOP_LOOK_MS = 50;
+const UNFLUSHED = "its lease ended before it was saved";
 
-type Parts = Omit<RangeTableParts, "probe" | "onReadiness" | "takePrepared"> &
+type OwnParts = "failedFlushes" | "onUnsaved";
+type Parts = Omit<RangeTableParts, "probe" | "onReadiness" | "takePrepared" | OwnParts> &
   Omit<NodeQueueParts, "preparingSinceMs"> &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
   Pick<HealthParts, "keyspaces" | "onHealth">;
@@ -49,6 +52,7 @@ export class RangeLife implements RangeUsers {
   readonly health: Health | undefined;
   readonly faults: ServiceFaults;
   readonly turns: RestartTurns;
+  readonly failedFlushes: FailedFlushes;
   readonly #parts: Parts;
   readonly #incoming: Incoming;
   readonly #lapses: Lapses;
@@ -62,8 +66,15 @@ export class RangeLife implements RangeUsers {
     this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
     const report = this.reportNow;
     this.#incoming = new Incoming({ ...parts, ranges: () => this.ranges, report });
+    const failedFlushes = new FailedFlushes(parts.clock, () => report());
+    this.failedFlushes = failedFlushes;
     this.ranges = new RangeTable({
       ...parts,
+      failedFlushes,
+      onUnsaved: ({ range, status }) => {
+        const isLeaving = this.#stopTime.hasBegun || status.handOver !== undefined;
+        if (isLeaving && this.participants.canFlush) failedFlushes.noteGivenUp(range, UNFLUSHED);
+      },
       takePrepared: this.#incoming.handTo,
       probe: (entry) => this.health?.probe(entry),
       onReadiness: (rangeId) => {
@@ -71,6 +82,7 @@ export class RangeLife implements RangeUsers {
         this.#reportsOf(rangeId)?.wake();
       },
     });
+    this.ranges.add({ onGranted: () => failedFlushes.onGranted() });
     this.faults = new ServiceFaults({ ...parts, ranges: this.ranges, report });
     this.turns = new RestartTurns(report);
     this.#stopTime = new StopTime(parts.clock, this.ranges, parts.participants);
@@ -111,12 +123,16 @@ export class RangeLife implements RangeUsers {
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void> {
-    const { faults, ranges, turns } = this;
+    const { failedFlushes, faults, ranges, turns } = this;
     const { keyspaces, warn } = this.#parts;
     const lapses = this.#lapses;
     const stopTime = this.#stopTime;
     const sources = { keyspaces, warn, faults, lapses, ranges, summons, turns, stopTime };
-    const reports = new ReadinessReports(context, keeper, { ...sources, incoming: this.#incoming });
+    const reports = new ReadinessReports(context, keeper, {
+      ...sources,
+      failedFlushes,
+      incoming: this.#incoming,
+    });
     reports.isLeaving = stopTime.hasBegun;
     this.#reports = [...this.#reports, reports];
     await reports.run();
@@ -150,6 +166,7 @@ export class RangeLife implements RangeUsers {
   /** The node is about to be drained, so it listens for asks more closely. */
   onLeaving(timeoutMs: number, isStated: boolean): void {
     this.#stopTime.begin(timeoutMs, isStated);
+    this.failedFlushes.onStopping();
     for (const reports of this.#reports) {
       reports.isLeaving = true;
       reports.wake();

@@ -13,6 +13,7 @@ import type { Summons } from "../../fence/group/summons.ts";
 import type { LeaseKeeper } from "../../fence/leases/lease.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../common/wire/api.ts";
+import type { FailedFlushes } from "../ranges/failed-flushes.ts";
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
 import type { Incoming } from "./incoming.ts";
@@ -42,6 +43,7 @@ const NO_RANGES: Census = { keyspaces: [], unready: [] };
 
 interface Sources extends CensusSources {
   readonly faults: ServiceFaults;
+  readonly failedFlushes: FailedFlushes;
   readonly incoming: Incoming;
   readonly turns: RestartTurns;
   readonly stopTime: StopTime;
@@ -57,6 +59,7 @@ export class ReadinessReports {
   readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
   readonly #faults: ServiceFaults;
+  readonly #failedFlushes: FailedFlushes;
   readonly #incoming: Incoming;
   readonly #turns: RestartTurns;
   readonly #stopTime: StopTime;
@@ -81,6 +84,7 @@ export class ReadinessReports {
   constructor(context: GroupContext, keeper: LeaseKeeper, sources: Sources) {
     const { faults, lapses, ranges, summons, turns } = sources;
     this.#turns = turns;
+    this.#failedFlushes = sources.failedFlushes;
     this.#incoming = sources.incoming;
     this.#stopTime = sources.stopTime;
     this.#summons = summons;
@@ -188,9 +192,20 @@ export class ReadinessReports {
       : this.#census.take(this.#askedIds);
     const stop = this.#stopTime.report();
     const state = { handOvers, serviceFault, restart: this.#turns.state, ...stop, ...counts };
-    const mayRest = this.#mayRest(state) || undefined;
+    const failed = this.#failedFlushes.report().map((one) => ({ ...one, why: shortened(one.why) }));
+    const failedFlushes = failed.length > 0 ? failed : undefined;
+    // A range that is kept leaves the report after a time, without any event.
+    const mayRest = (this.#mayRest(state) && failed.every((one) => one.isGivenUp)) || undefined;
     const early = this.#incoming.report(group);
-    const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state, ...early };
+    const report = {
+      owner,
+      group,
+      sequence: ++this.#sequence,
+      mayRest,
+      failedFlushes,
+      ...state,
+      ...early,
+    };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
     const limits = this.#isUrgent && !isLapsing ? URGENT_LIMITS : LIMITS;
     try {

@@ -5,7 +5,7 @@
  */
 
 import type { Clock, Timers } from "../../client/ports.ts";
-import { limited } from "../../client/wait.ts";
+import { type Limited, limited } from "../../client/wait.ts";
 
 /** A range whose requests take longer than this gives its turn to the next range. */
 const TURN_MS = 250;
@@ -97,8 +97,8 @@ export class FlushPace {
     this.#advance();
   }
 
-  /** Waits until the flush has succeeded or its hand-over has ended. False: time ran out. */
-  async waitFor(handOver: HandOver, flush: Promise<boolean>): Promise<boolean> {
+  /** Waits until the flush or its hand-over has ended, or until its time has run out. */
+  async waitFor(handOver: HandOver, flush: Promise<boolean>): Promise<Limited<boolean>> {
     const { clock, timers } = this.#with;
     const [{ limitMs }, startMs] = [this, clock.nowMs()];
     // A hand-over that has skipped the queue occupies the application too.
@@ -109,7 +109,7 @@ export class FlushPace {
       if (ended.kind === "answered" && ended.value) this.#noteSuccess(handOver.callNumber, startMs);
       if (ended.kind !== "timedOut") {
         this.#running.delete(handOver);
-        return true;
+        return ended;
       }
       const ahead = this.#successes.findLast(({ number }) => number < handOver.callNumber);
       restMs = (ahead?.atMs ?? -Infinity) + limitMs - clock.nowMs();
@@ -118,7 +118,7 @@ export class FlushPace {
     void flush.then((hasFlushed) => {
       if (!hasFlushed && ++this.#failedCount >= (this.atOnce ?? Infinity)) this.#startAll();
     });
-    return false;
+    return { kind: "timedOut" };
   }
 
   /** The hand-over is over, but a listener still occupies the application and keeps the turn. */

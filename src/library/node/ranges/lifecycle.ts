@@ -6,7 +6,8 @@
  *
  * A hand-over can begin while the range is still preparing. If it is called off before the flush,
  * the range goes back to where it was. After the flush, the application has to start again, so the
- * range is lost and then prepared. The end of the lease leads from every phase to lost.
+ * range is lost and then prepared. If the flush fails and the range can stay, it is served again
+ * with the state that it has (law 56). The end of the lease leads from every phase to lost.
  */
 
 export type Phase =
@@ -33,9 +34,13 @@ export type Urgency = "optional" | "required" | "recorded";
 export interface HandOverState {
   /** Who wants it: the planner, a move, a successor or `leave`. It ends when none is left. */
   readonly causes: readonly unknown[];
+  /** Those of the causes that are not optional. */
+  readonly forcedBy: readonly unknown[];
   readonly urgency: Urgency;
   /** The application has let go of the range, so it must acquire it again if the range stays. */
   readonly isFinal: boolean;
+  /** The range is released although its flush has failed, so its state is kept if it stays. */
+  readonly isUnsaved?: boolean;
 }
 
 export interface RangeState {
@@ -62,7 +67,7 @@ export type RangeInput =
   /** `mustReload`: the application has to acquire the range again, even if it has not flushed. */
   | { readonly kind: "calledOff"; readonly cause: unknown; readonly mustReload?: boolean }
   | { readonly kind: "drained"; readonly isIdle: boolean; readonly canFlush: boolean }
-  | { readonly kind: "flushed" };
+  | { readonly kind: "flushed"; readonly isSaved: boolean };
 
 export type RangeEffect =
   /** Give the application a new `OwnedRange`, call `acquired`, and send "prepared". */
@@ -80,6 +85,10 @@ export type RangeEffect =
   /** Tell the hand-over's causes that the range may leave. */
   | "release"
   | "endHandOver"
+  /** The range stays after a flush that has failed, so the application goes on with it. */
+  | "resume"
+  /** The lease has ended before the application could save its state. */
+  | "noteUnsaved"
   /** Abort the range's signal, and call `lost`. */
   | "lose";
 
@@ -117,6 +126,11 @@ export function hasSuccessor({ handOver }: RangeState): boolean {
   return handOver?.causes.includes(SUCCESSOR) === true;
 }
 
+/** Whether nothing forces the range to leave, so that a failed flush puts its hand-over off. */
+export function mayStay({ handOver }: RangeState): boolean {
+  return handOver?.forcedBy.length === 0;
+}
+
 export function step(state: RangeState, input: RangeInput): Step {
   if (!isInUse(state)) return input.kind === "held" ? to(PREPARING, "prepare") : to(state);
   switch (input.kind) {
@@ -126,7 +140,9 @@ export function step(state: RangeState, input: RangeInput): Step {
     case "successorRecorded":
       return want({ ...state, isHeld: false }, SUCCESSOR, "recorded");
     case "leaseEnded":
-      return to(LOST, "endHandOver", "lose");
+      return state.mayHaveState && state.phase !== "released"
+        ? to(LOST, "noteUnsaved", "endHandOver", "lose")
+        : to(LOST, "endHandOver", "lose");
     case "replaced":
       // A flush that has begun goes on, and the new ranges wait for it.
       return state.handOver?.isFinal === true ? to(LOST) : to(LOST, "endHandOver");
@@ -139,7 +155,7 @@ export function step(state: RangeState, input: RangeInput): Step {
     case "drained":
       return state.phase === "draining" ? drained(state, input.isIdle, input.canFlush) : to(state);
     case "flushed":
-      return state.phase === "flushing" ? release(state) : to(state);
+      return state.phase === "flushing" ? flushed(state, input.isSaved) : to(state);
   }
 }
 
@@ -156,29 +172,38 @@ export function inherit(
   const mayHaveState = parts.some((part) => part.mayHaveState);
   const state = { ...PREPARING, mayHaveState, isHeld: isAccepted };
   if (!isReleased) return to(state);
-  const handOver: HandOverState = { causes: [], urgency: "required", isFinal: true };
+  const handOver: HandOverState = { causes: [], forcedBy: [], urgency: "required", isFinal: true };
   return to({ ...state, phase: "draining", handOver }, "drain");
 }
 
 function want(state: RangeState, cause: unknown, urgency: Urgency): Step {
   const { handOver } = state;
+  const causes = including(handOver?.causes ?? [], cause);
+  const earlier = handOver?.forcedBy ?? [];
+  const forcedBy = urgency === "optional" ? earlier : including(earlier, cause);
   if (handOver === undefined) {
-    const begun = { causes: [cause], urgency, isFinal: false };
+    const begun = { causes, forcedBy, urgency, isFinal: false };
     return to({ ...state, phase: "draining", handOver: begun }, "drain");
   }
-  const causes = handOver.causes.includes(cause) ? handOver.causes : [...handOver.causes, cause];
   if (URGENCIES.indexOf(urgency) <= URGENCIES.indexOf(handOver.urgency)) {
-    return to({ ...state, handOver: { ...handOver, causes } });
+    return to({ ...state, handOver: { ...handOver, causes, forcedBy } });
   }
-  return to({ ...state, handOver: { ...handOver, causes, urgency } }, "hurry");
+  return to({ ...state, handOver: { ...handOver, causes, forcedBy, urgency } }, "hurry");
+}
+
+function including(causes: readonly unknown[], cause: unknown): readonly unknown[] {
+  return causes.includes(cause) ? causes : [...causes, cause];
 }
 
 function callOff(state: RangeState, cause: unknown, mustReload: boolean): Step {
   if (state.handOver?.causes.includes(cause) !== true) return to(settled(state));
   const causes = state.handOver.causes.filter((one) => one !== cause);
-  const handOver = { ...state.handOver, causes, isFinal: state.handOver.isFinal || mustReload };
+  const forcedBy = state.handOver.forcedBy.filter((one) => one !== cause);
+  const isFinal = state.handOver.isFinal || mustReload;
+  const handOver = { ...state.handOver, causes, forcedBy, isFinal };
   if (causes.length === 0 && !handOver.isFinal) return reopen(state);
-  if (causes.length === 0 && state.phase === "released") return restart(state);
+  if (causes.length === 0 && state.phase === "released")
+    return handOver.isUnsaved === true && !mustReload ? resume(state) : restart(state);
   return to({ ...state, handOver });
 }
 
@@ -193,6 +218,12 @@ function drained(state: RangeState, isIdle: boolean, canFlush: boolean): Step {
   return to(next.state, ...warning, "cutStreams", ...next.effects);
 }
 
+function flushed(state: RangeState, isSaved: boolean): Step {
+  if (isSaved || state.handOver === undefined) return release(state);
+  if (mayStay(state)) return resume(state);
+  return release({ ...state, handOver: { ...state.handOver, isUnsaved: true } });
+}
+
 function release(state: RangeState): Step {
   if (state.handOver?.causes.length !== 0) return to({ ...state, phase: "released" }, "release");
   const next = restart(state);
@@ -201,6 +232,11 @@ function release(state: RangeState): Step {
 
 function reopen(state: RangeState): Step {
   return to(settled({ ...state, handOver: undefined }), "endHandOver");
+}
+
+function resume(state: RangeState): Step {
+  const next = reopen(state);
+  return to(next.state, "resume", ...next.effects);
 }
 
 /** The range stays on this node, although the application has let go of it. */

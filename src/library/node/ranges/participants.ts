@@ -12,6 +12,7 @@ import type {
   Reshaped,
 } from "../../fence/participant.ts";
 import { toError } from "../../errors.ts";
+import { FinalFlushError } from "./failed-flushes.ts";
 import { discardPrepared } from "./prepared.ts";
 
 /** The events of a storage node, each with the arguments of its listeners. */
@@ -24,8 +25,8 @@ export interface NodeEvents {
   acquired: [range: OwnedRange];
   /**
    * The range is about to be handed over, and its requests have finished. The next owner waits for
-   * the promises that the listeners return, for a limited time: see `drainMs`. `lost` always
-   * follows.
+   * the promises that the listeners return, for a limited time: see `drainMs`. Save the state here,
+   * and free it in `lost`: if a listener fails or is late, the range may be served again as it is.
    */
   releasing: [range: OwnedRange];
   /** No more requests for the range are admitted. Another node may be serving it already. */
@@ -111,6 +112,12 @@ export class Participants {
     return failure === undefined ? { value: values[0] } : undefined;
   }
 
+  resume(entry: ParticipantEntry): void {
+    for (const one of this.all) {
+      if ((one.keyspace ?? entry.range.keyspace) === entry.range.keyspace) one.resumed?.(entry);
+    }
+  }
+
   #incomingListeners(): ((range: IncomingRange) => unknown)[] {
     const others = this.all.flatMap((one) => one.incomingListeners?.() ?? []);
     return [...this.#listeners("incoming"), ...others];
@@ -144,8 +151,10 @@ export class Participants {
     // A listener that ends because its signal has aborted has done what it should.
     const isAborted = (error: Error): boolean =>
       error.name === "AbortError" && name === "acquired" && subject.signal.aborted;
-    for (const error of errors) if (!isAborted(error)) this.#parts.warn(error);
-    return errors[0];
+    // The hand-over reports a final error, and goes on repeating while another may pass.
+    const others = errors.filter((error) => !(error instanceof FinalFlushError));
+    for (const error of others) if (!isAborted(error)) this.#parts.warn(error);
+    return others[0] ?? errors[0];
   }
 
   #listeners(name: keyof AllEvents): Listener[] {

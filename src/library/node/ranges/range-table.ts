@@ -49,6 +49,7 @@ export interface RangeTableParts extends Omit<HandOverParts, "pace" | "polls"> {
   readonly probe: (entry: RangeEntry) => void;
   /** A range has become ready, or unready. */
   readonly onReadiness: (rangeId: string) => void;
+  readonly onUnsaved: (entry: RangeEntry) => void;
   /** Gives the range what `incoming` has loaded for it, and returns how long that took. */
   readonly takePrepared: (range: LeasedRange) => number;
 }
@@ -182,18 +183,18 @@ export class RangeTable extends RangeIndex implements RangeEntries {
         return this.#beginHandOver(entry, earlier);
       case "hurry":
         return handOver?.hurry();
-      case "warnOfRequests": {
-        const what = `requests on range ${entry.range.rangeId} outlasted its drain`;
-        const remedy =
-          "they may run again at the next owner; raise drainMs, or a sidecar's --drain";
-        return this.#parts.warn(new Error(`${what}, so ${remedy}`));
-      }
+      case "warnOfRequests":
+        return handOver?.warnOfRequests();
       case "cutStreams":
         return entry.cutStreams();
       case "flush":
         return void handOver?.startFlush();
       case "release":
         return handOver?.settle("ready");
+      case "resume":
+        return void handOver?.resume();
+      case "noteUnsaved":
+        return this.#parts.onUnsaved(entry);
       case "endHandOver":
         this.#awaitFlush(entry);
         entry.update({ handOver: undefined });

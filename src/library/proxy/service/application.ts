@@ -116,8 +116,13 @@ class AppRequest extends UpstreamRequest {
     const { errored, readableEnded, timeout } = this.#socket;
     const isByPeer =
       readableEnded || (errored !== null && this.call.reply.response.errored !== errored);
-    if (!isByPeer && !timeout) this.#leaveHandler();
+    if (!isByPeer && !timeout) {
+      this.#leaveHandler();
+      return this.cut("the handler has closed the connection");
+    }
     super.onCallerGone();
+    // Node unpipes a stream from a closed response, and then nothing will end that response.
+    this.call.reply.response.once("unpipe", () => this.cut("the caller has left"));
   }
 
   protected abort(): void {

@@ -61,7 +61,8 @@ export class Application {
     };
     const id = workerIdOf(process.id);
     if (!world.workerDisks.has(id)) world.workerDisks.set(id, new Disk(id, world, {}));
-    const options = { id, dataDir: id, drainMs: workerDrainMs, isHealthy };
+    const decideBounds = () => ({ kind: "agreed" }) as const;
+    const options = { id, dataDir: id, drainMs: workerDrainMs, isHealthy, decideBounds };
     const worker = await cadastre.work(JOBS, (context) => this.#work(process, context), options);
     worker.on("warning", (error) => world.onError(`worker ${id} warns`, error));
     this.workers.set(process.id, worker);

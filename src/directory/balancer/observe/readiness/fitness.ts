@@ -67,6 +67,16 @@ export interface Report {
   /** The node loads ranges before their hand-overs, and can be asked for so many at a time. */
   readonly incomingMax?: number | undefined;
   readonly preparedAskIds?: readonly number[] | undefined;
+  readonly failedFlushes?: readonly FailedFlush[] | undefined;
+}
+
+/** A node's ranges of one keyspace that it could not save. They are only shown to operators. */
+export interface FailedFlush {
+  readonly keyspace: string;
+  readonly count: number;
+  readonly why: string;
+  readonly forMs: number;
+  readonly isGivenUp: boolean;
 }
 
 /** The place in the queue of a node that may restart its service when it is given ranges. */

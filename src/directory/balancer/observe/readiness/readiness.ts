@@ -45,6 +45,7 @@ interface Process {
   lastReport?: Pick<Report, "sequence" | "isOutOfTime" | "canPaceStop" | "incomingMax"> & {
     /** By keyspace name. */
     readonly counts: ReadonlyMap<string, Counts>;
+    readonly failedFlushes: Report["failedFlushes"];
     readonly atMs: number;
   };
   /** The unready ranges that a node on Heartbeat has named are forgotten at this time. */
@@ -175,6 +176,7 @@ export class Readiness {
       canPaceStop: report.canPaceStop,
       incomingMax: report.incomingMax,
       counts,
+      failedFlushes: report.failedFlushes,
       atMs: nowMs,
     };
     [process.restsUntilMs, process.isExcused] = [undefined, false];

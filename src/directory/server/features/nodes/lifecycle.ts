@@ -21,6 +21,7 @@ import { changeRoot } from "../../calls/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
+import { countUnflushed } from "./failed-flushes.ts";
 import { countOldCopies } from "./old-copies.ts";
 import { drainCounts } from "../../../balancer/explain/local-data.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
@@ -120,6 +121,8 @@ export const describeNode: Handler<"describeNode"> = async (groups, request, con
     ? await countOldCopies(groups, request, context)
     : ok({ unavailableGroups });
   if (!old.ok) return old;
+  const countsLost = request.countUnflushed === true && unavailableGroups === undefined;
+  const lost = countsLost ? await countUnflushed(groups, nodeId, context) : {};
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) return failed(noSuchNode(groups, nodeId));
   const counts = { ...NO_RANGES };
@@ -129,7 +132,7 @@ export const describeNode: Handler<"describeNode"> = async (groups, request, con
   const { isDrained, isLeaving } = nodeProfile(groups.rootState, nodeId);
   const header = headerOf(groups, groups.root.group);
   const draining = isDrained || isLeaving;
-  return ok({ header, incarnation: node.incarnation, draining, ...counts, ...old.value });
+  return ok({ header, incarnation: node.incarnation, draining, ...counts, ...old.value, ...lost });
 };
 
 /** Adds the node's copies, and the moves that it takes part in until they have been accepted. */

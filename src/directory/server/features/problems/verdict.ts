@@ -28,6 +28,7 @@ import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
 import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import { LOW_HEADROOM } from "../headroom/shortages.ts";
+import { flushFindings, KEPT_RANGES, type NodeFlush } from "../nodes/failed-flushes.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
 import { hasDrainedNode, IDLE_NODES, idleFindings, type IdleNodes } from "./idle-nodes.ts";
@@ -42,7 +43,9 @@ const DELAYS_PER_STEP = 4;
 /** With less room than this in the registry, a node with many labels is rejected. */
 const REGISTRATION_BYTES = 16 * 1024;
 /** The subject of these kinds can be a node too, although they leave its state alone. */
-const OTHER_NODE_KINDS = new Set(["diskLow", "certificateExpiring", "nodeIdle"]);
+const OTHER_NODE_KINDS = new Set(["diskLow", "certificateExpiring", "nodeIdle", "flushFails"]);
+
+type ShardAnswer = ShardFindings & IdleNodes & { readonly kept: readonly NodeFlush[] };
 
 export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
@@ -65,6 +68,7 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
   findings.push(...registryFindings(root), ...certificates);
+  findings.push(...flushFindings(parts.flatMap(({ kept }) => kept)));
   if (parts.length === answers.length) findings.push(...idleFindings(parts));
   for (const { nodeId: subject, state } of nodes) {
     const cause =
@@ -119,7 +123,7 @@ async function askShard(
   health: ClusterHealth,
   group: GroupId,
   step: CallContext,
-): Promise<Result<ShardFindings & IdleNodes, readonly Finding[]>> {
+): Promise<Result<ShardAnswer, readonly Finding[]>> {
   const subject = String(group);
   const needed = health.groups.filter((one) => one.group === group || one.group === ROOT_GROUP);
   if (needed.some((one) => one.leaderServerId === undefined || one.aliveReplicas < one.quorum)) {
@@ -143,18 +147,20 @@ async function askShard(
     server === groups.self
       ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
       : callPeer(groups, { group, server, method: query, request: {} }, step);
-  const [part, disks, headroom, idle] = await Promise.all([
+  const [part, disks, headroom, idle, flushes] = await Promise.all([
     ask(FINDINGS),
     ask(LOW_DISKS),
     ask(LOW_HEADROOM),
     hasDrainedNode(groups.rootState) ? ask(IDLE_NODES) : ok([]),
+    ask(KEPT_RANGES),
   ]);
   if (part.ok) {
     const low = disks.ok ? disks.value.map((one): Finding => ({ kind: "diskLow", ...one })) : [];
     for (const { keyspace, message: cause, reason } of headroom.ok ? headroom.value : [])
       low.push({ kind: "headroomLow", subject: reason, keyspace, cause });
     const idleIds = idle.ok ? idle.value : [];
-    return ok({ ...part.value, findings: [...part.value.findings, ...low], idleIds });
+    const kept = flushes.ok ? flushes.value : [];
+    return ok({ ...part.value, findings: [...part.value.findings, ...low], idleIds, kept });
   }
   const cause = `server ${server} did not answer for it in time`;
   return failed([{ kind: "shardSilent", subject, cause }]);
