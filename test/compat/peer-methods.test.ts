@@ -121,7 +121,7 @@ test("a drain is described although servers of 0.5.0 cannot count old copies", a
   const node = { nodeId: "a", dataUuid: "1".repeat(32), addresses: [], zone: "", capacity: 0 };
   const request = { ...node, labels: {}, severalShards: true, requestId: requestId("node") };
   await cluster.answer(ownership.register(request, WAIT));
-  const question = { nodeId: "a", countOldCopies: true };
+  const question = { nodeId: "a", countOldCopies: true, countUnflushed: true };
   const described = await cluster.answer(ownership.describeNode(question, WAIT));
   expect(described).toMatchObject({ rangesMovable: 0, oldCopies: 0 });
 });

@@ -6,7 +6,7 @@
 import { EventEmitter } from "node:events";
 import type { Key } from "../../common/base/key.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
-import type { BoundsDecision } from "../fence/group/wishes.ts";
+import type { BoundsDecision, DecideBounds } from "../fence/group/wishes.ts";
 import type { OwnedRange } from "../fence/participant.ts";
 import { isName } from "../claim.ts";
 import type { Host } from "../host.ts";
@@ -58,7 +58,9 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
     const { drainMs, releaseMs } = drainTimesOf(options);
     const limitMs = options.drainMs === undefined ? releaseMs : drainMs;
     let keyspaces: NodeInsides["keyspaces"] | undefined;
-    const { decideBounds = () => keepPartitions(keyspaces?.get(keyspace)) } = options;
+    const byDefault: DecideBounds = ({ range }) =>
+      range.keyspace === keyspace ? keepPartitions(keyspaces?.get(keyspace)) : { kind: "agreed" };
+    const { decideBounds = byDefault } = options;
     const own = { address: "", keyspaces: [keyspace], reportLoad: false, decideBounds };
     const joined = { ...options, ...own };
     const node = await StorageNode.join(host, joined, onStopped, (made, insides) => {

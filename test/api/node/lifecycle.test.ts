@@ -14,9 +14,10 @@ import {
 const BOTH = [true, false];
 const INPUTS: RangeInput[] = [
   ...BOTH.map((isUnbroken) => ({ kind: "held", isUnbroken }) as const),
-  ...(["successorRecorded", "leaseEnded", "prepared", "flushed"] as const).map((kind) => ({
+  ...(["successorRecorded", "leaseEnded", "prepared"] as const).map((kind) => ({
     kind,
   })),
+  ...BOTH.map((isSaved) => ({ kind: "flushed", isSaved }) as const),
   { kind: "wanted", cause: "balance", urgency: "optional" },
   { kind: "wanted", cause: "leave", urgency: "required" },
   { kind: "calledOff", cause: "leave" },
@@ -31,16 +32,22 @@ interface Told {
   hasRange: boolean;
   isClosed: boolean;
   hasFlushed: boolean;
+  /** The flush has failed, so the application still has unsaved state. */
+  hasFailed?: boolean;
 }
 
 function judge(before: Told, { effects, state }: Step, input?: RangeInput): Told {
   const told = { ...before };
+  if (input?.kind === "flushed" && effects.length > 0) told.hasFailed = !input.isSaved;
   for (const effect of effects) {
     expect(told.hasRange, `${effect} needs a range, and prepare needs none`).toBe(
       effect !== "prepare",
     );
     if (effect === "drain") expect(told.isClosed, "one drain at a time").toBe(false);
     if (effect === "flush") expect([told.isClosed, told.hasFlushed]).toEqual([true, false]);
+    if (effect === "resume") expect(told.hasFailed, "only after a failure").toBe(true);
+    if (effect === "resume" || effect === "lose") told.hasFailed = false;
+    if (effect === "resume") told.hasFlushed = false;
     if (effect === "prepare" || effect === "lose") told.hasRange = effect === "prepare";
     if (effect === "drain" || effect === "endHandOver") told.isClosed = effect === "drain";
     if (effect === "flush" || effect === "lose") told.hasFlushed = effect === "flush";
@@ -76,6 +83,10 @@ test("no order of inputs breaks the order of events, or leaves a range closed fo
       // Law 40: an optional hand-over interrupts no request.
       if (state.handOver?.urgency === "optional")
         expect(next.effects).not.toContain("warnOfRequests");
+      // Law 56: only a hand-over that must happen gives up a range whose flush has failed.
+      const isForced = state.handOver?.causes.some((cause) => cause !== "balance") === true;
+      if (state.phase === "flushing" && input.kind === "flushed" && !input.isSaved)
+        expect(next.effects).toEqual(isForced ? ["release"] : ["resume", "endHandOver"]);
       open.push([next.state, judge(told, next, input)]);
     }
   }

@@ -51,6 +51,19 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         }),
         isOutOfTime: fc.option(fc.constant(true), { nil: undefined }),
         canPaceStop: fc.option(fc.constant(true), { nil: undefined }),
+        failedFlushes: fc.option(
+          fc.array(
+            fc.record({
+              keyspace: name,
+              count: fc.nat(),
+              why: name,
+              forMs: count,
+              isGivenUp: flag,
+            }),
+            { minLength: 1, maxLength: 3 },
+          ),
+          { nil: undefined },
+        ),
         mayRest: fc.option(fc.constant(true), { nil: undefined }),
       }),
       answer: fc.record({

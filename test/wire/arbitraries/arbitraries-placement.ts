@@ -54,6 +54,8 @@ export function nodeSamples({ header, name, requestId }: Words): {
         rangesManual: count,
         oldCopies: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
         oldCopiesKept: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
+        rangesUnflushed: orNone(fc.integer({ min: 1 })),
+        unflushedWhy: orNone(name),
       }),
     },
     explainRange: {

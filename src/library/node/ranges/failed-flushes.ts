@@ -17,7 +17,7 @@ const RETRY_FACTOR = 10;
 /** A range is no longer reported once balancing has let its next try pass by so long. */
 const MEMORY_MS = 120_000;
 
-/** A range that has left its node, although its `releasing` listeners or worker had not saved it. */
+/** A range that has left its node before its `releasing` listeners or its worker had saved it. */
 export interface UnflushedRange {
   readonly keyspace: string;
   readonly rangeId: string;

@@ -36,7 +36,7 @@ export async function reportCaughtUp(
   while (cause !== undefined) {
     if (vacating === undefined && clock.nowMs() - startMs > PUT_OFF_MS_MAX) {
       const why =
-        "it was put off, because requests at the owner take longer than its drainMs, or its flush fails";
+        "it was put off, because requests at the owner outlast drainMs or its flush fails";
       return report({ event: "withdrawn", why }, true);
     }
     vacating ??= vacate(rangeId, cause, signal);

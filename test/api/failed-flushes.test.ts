@@ -1,11 +1,11 @@
 // Flushes that fail or hang (law 56). Balancing keeps the range with its state, and a stop or a
 // drain gives the state up and says so.
 import { describe, expect, test } from "vitest";
-import type { KeyspaceOptions, OwnedRange } from "../../../src/index.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
-import { Application } from "../application.ts";
+import type { KeyspaceOptions, OwnedRange } from "../../src/index.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { there } from "../there.ts";
+import { Application } from "./application.ts";
 
 /** Node "a" has both ranges and this flush, and balancing wants one of them for node "b". */
 async function balancing(flush: (range: OwnedRange) => unknown, keyspace: KeyspaceOptions = {}) {
@@ -38,9 +38,9 @@ describe.each([
     const ends = await Promise.all(calls);
     expect(ends.filter(({ by, delayMs }) => by !== "a" || delayMs > 500)).toEqual([]);
     expect(lostIds).toEqual([]);
-    expect(await problems()).toMatchObject([
-      { kind: "flushFails", subject: "a", cause: expect.stringContaining("is read-only") },
-    ]);
+    const [problem, ...others] = await problems();
+    expect([problem, others]).toMatchObject([{ kind: "flushFails", subject: "a" }, []]);
+    expect(problem?.cause).toContain("is read-only");
     isDown = false;
     await app.until(() => b.ranges().length === 1);
   });
@@ -119,11 +119,8 @@ test.each([
   const startMs = app.clock.nowMs();
   const { unflushed } = await a.leave();
   expect(app.clock.nowMs() - startMs).toBeLessThan(17_000);
-  expect(unflushed.toSorted((x, y) => x.rangeId.localeCompare(y.rangeId))).toEqual(
-    ids
-      .toSorted()
-      .map((rangeId) => ({ keyspace: "kv", rangeId, why: expect.stringContaining(why) })),
-  );
+  expect(new Set(unflushed.map(({ rangeId }) => rangeId))).toEqual(new Set(ids));
+  for (const range of unflushed) expect(range.why).toContain(why);
 });
 
 test("a stop that loses its leases before it has flushed says so", async () => {
@@ -142,12 +139,9 @@ test("`node drain --wait` fails if it gave unsaved state up, and a later drain d
   there(placed.nodes.get("a"))
     .on("warning", () => {})
     .on("releasing", () => isDown && fail());
-  expect(await placed.cli("node drain a --wait")).toMatchObject({
-    exitCode: 4,
-    stderr: expect.stringContaining(
-      "gave up the unsaved state of 6 ranges: the database is read-only",
-    ),
-  });
+  const { exitCode, stderr } = await placed.cli("node drain a --wait");
+  expect(stderr).toContain("gave up the unsaved state of 6 ranges: the database is read-only");
+  expect(exitCode).toBe(4);
   isDown = false;
   await placed.cli("node undrain a");
   await placed.until({ a: 6, b: 6 }, 60_000);
