@@ -28,7 +28,7 @@ async function advance(context) {
   // If a transaction throws, the owner calls this function again, which reloads the count.
   for (let count = (rows[0]?.count ?? 0) + 1; !stopping.aborted; count++) {
     await fence.transaction(context, (client) => client.query(SAVE, [startKey, count]));
-    console.log(`worker ${id}: partition ${partition ?? range.rangeId} is at ${count}`);
+    console.log(`worker ${id}: partition ${partition} is at ${count}`);
     await sleep(1000, null, { signal });
   }
 }

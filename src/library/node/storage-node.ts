@@ -104,6 +104,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
     parts.life.ranges.add(misplacedRangeWarner(parts, warn));
     StorageNode.reportListenersOf(this, this);
+    onFirstListener(this, "acquired", () => parts.life.ranges.onListenerAdded());
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], async () => {
       return (await this.leave()).unflushed.length === 0;
     });
@@ -378,4 +379,12 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
       if (!this.emit("warning", error) && !isLogged) process.emitWarning(error);
     });
   }
+}
+
+function onFirstListener(emitter: EventEmitter, event: string, run: () => void): void {
+  emitter.on("newListener", function look(name) {
+    if (name !== event) return;
+    emitter.off("newListener", look);
+    run();
+  });
 }

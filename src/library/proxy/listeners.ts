@@ -2,6 +2,7 @@
  * Adapters from a front to Node's HTTP server, to Express and Connect, and to Fastify.
  */
 
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyPluginCallback } from "fastify";
@@ -12,6 +13,7 @@ import type { Middleware, ProxyControls, ProxyListener } from "./options.ts";
 import { endIfAbandoned } from "./service/fastify-replies.ts";
 import { responseOn } from "./upgrade.ts";
 
+const CONNECTIONS = "net.server.socket";
 const FRONTS = new WeakMap<ProxyListener, Front>();
 
 /** For the port of a sidecar or gateway, which needs more than the public controls to stop. */
@@ -69,6 +71,21 @@ export function middleware(front: Front, onAttach: (server: Server) => void): Mi
     else front.take({ request, response, next }, key);
   };
   return Object.assign(handle, controlsOf(front, attach));
+}
+
+/**
+ * A WebSocket handshake passes no middleware, so it would be served by a node that does not own its
+ * key. This attaches the server at the node's port before its first handshake is read. Returns the
+ * function that ends the watch.
+ */
+export function attachAtPort({ attach }: ProxyControls, address: string): () => void {
+  const port = Number(/:(\d+)(?:#.*)?$/s.exec(address)?.[1]);
+  const onConnection = (message: unknown): void => {
+    const { socket } = message as { readonly socket: Socket & { readonly server?: Server } };
+    if (socket.server?.listenerCount("upgrade") && socket.localPort === port) attach(socket.server);
+  };
+  subscribe(CONNECTIONS, onConnection);
+  return () => void unsubscribe(CONNECTIONS, onConnection);
 }
 
 /**

@@ -8,7 +8,7 @@ import { hasJoined } from "../node/misplaced-ranges.ts";
 import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
 import { KeyRuleReporter } from "./key/reporter.ts";
-import { middleware, proxyListener } from "./listeners.ts";
+import { attachAtPort, middleware, proxyListener } from "./listeners.ts";
 import type { Middleware, ProxyListener, ProxyOptions, ShardingOptions } from "./options.ts";
 import { applicationService } from "./service/application.ts";
 import { Owner, type OwnerParts } from "./service/owner.ts";
@@ -25,6 +25,7 @@ interface Parts
 export class NodeFronts {
   readonly #parts: Parts;
   readonly #fronts: Front[] = [];
+  readonly #stopAttaching: (() => void)[] = [];
   readonly #reporters = new Map<string, KeyRuleReporter>();
 
   constructor(parts: Parts) {
@@ -32,10 +33,11 @@ export class NodeFronts {
   }
 
   middleware(options: ShardingOptions): Middleware {
-    return middleware(
-      this.#open(options, applicationService(this.#parts.host.timers, this.#parts.warn)),
-      this.#onAttach,
-    );
+    const { host, options: joined, warn } = this.#parts;
+    const front = this.#open(options, applicationService(host.timers, warn));
+    const handle = middleware(front, this.#onAttach);
+    this.#stopAttaching.push(attachAtPort(handle, joined.address));
+    return handle;
   }
 
   proxy(options: ProxyOptions): ProxyListener {
@@ -44,6 +46,7 @@ export class NodeFronts {
 
   /** Called once the node has stopped. */
   drains(): Promise<void>[] {
+    for (const stop of this.#stopAttaching) stop();
     for (const reporter of this.#reporters.values()) reporter.stop();
     return this.#fronts.map(({ calls }) => calls.drain());
   }

@@ -24,6 +24,15 @@ function record(node: StorageNode): string[] {
   return events;
 }
 
+/** A node that has its range, and has been told so. Its events are recorded from then on. */
+async function serving() {
+  const { world, node } = await World.withNode();
+  const events = record(node);
+  await world.until(() => node.ranges().length === 1);
+  expect(events.splice(0)).toEqual(["acquired .."]);
+  return { world, node, events };
+}
+
 test("a node hears once of each range that it gains and loses, also when it leaves", async () => {
   const world = new World();
   await world.keyspace({ splitAt: ["m"] });
@@ -39,16 +48,14 @@ test("a node hears once of each range that it gains and loses, also when it leav
 });
 
 test("a lease that lapses in a pause is lost, and acquired again when it is renewed", async () => {
-  const { world, node } = await World.withNode();
-  const events = record(node);
+  const { world, events } = await serving();
   world.clock.freeze(LEASE_MS);
   await world.until(() => events.length === 2);
   expect(events).toEqual(["lost ..", "acquired .."]);
 });
 
 test("a split and a merge lose nothing, and the new ranges are served", async () => {
-  const { world, node } = await World.withNode();
-  const events = record(node);
+  const { world, node, events } = await serving();
   await world.askSplit("m");
   await world.until(() => node.ranges().length === 2);
   expect(await node.run(await world.claim({ key: "x" }), () => 1)).toMatchObject({ ok: true });
@@ -58,8 +65,8 @@ test("a split and a merge lose nothing, and the new ranges are served", async ()
 });
 
 test("requests wait for the acquired listeners, and these for the lost ones before", async () => {
-  const { world, node } = await World.withNode();
-  const [dropping, loading, events] = [latch(), latch(), record(node)];
+  const { world, node, events } = await serving();
+  const [dropping, loading] = [latch(), latch()];
   node.on("lost", (): unknown => dropping.opened).on("acquired", (): unknown => loading.opened);
   await world.grant(await world.join("b"));
   await world.ask(node);
@@ -73,6 +80,19 @@ test("requests wait for the acquired listeners, and these for the lost ones befo
   expect([await reason(), events]).toEqual(["TRANSIENT", ["lost ..", "acquired .."]]);
   loading.open();
   expect(await reason()).toBe(true);
+});
+
+test("an acquired listener that is added late loads the ranges that the node has", async () => {
+  const { world, node } = await World.withNode();
+  const [loading, loaded] = [latch(), [] as string[]];
+  node.on("acquired", ({ rangeId }): unknown => loading.opened.then(() => loaded.push(rangeId)));
+  const served = node.run(await world.claim(), () => loaded.length);
+  await world.pass(100);
+  loading.open();
+  expect(await served).toEqual({ ok: true, value: 1 });
+  node.on("acquired", () => {});
+  await world.pass(100);
+  expect(loaded).toHaveLength(1);
 });
 
 test("an acquired listener that fails is called again, and the range waits for it", async () => {

@@ -4,12 +4,22 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Sender } from "ws";
+import { Sender, WebSocketServer } from "ws";
 import { FrameScanner } from "../../../src/library/proxy/websocket/frames.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { StorageNode } from "../../../src/index.ts";
 import type { World } from "../../kit/virtual/world.ts";
-import { FACES, fleet, type Handler, open, PATHS, webSocket } from "./fleet.ts";
+import {
+  FACES,
+  fleet,
+  type Handler,
+  listen,
+  open,
+  OPTIONS,
+  PATHS,
+  realWorld,
+  webSocket,
+} from "./fleet.ts";
 
 const events: Handler = (_request, response) =>
   response.writeHead(200, { "Content-Type": "text/event-stream" }).flushHeaders();
@@ -163,4 +173,20 @@ test("frame boundaries are found however the bytes are cut", async () => {
       expect(scanner.hasClosed).toBe(false);
     }),
   );
+});
+
+test("a WebSocket at the node's port is routed, although nobody has attached its server", async () => {
+  const world = await realWorld();
+  const start = async (id: string) => {
+    const port = await listen();
+    const node = await world.join(id, { address: port.address });
+    const sharded = node.middleware(OPTIONS);
+    port.server.on("request", (request, response) => sharded(request, response, () => {}));
+    const rooms = new WebSocketServer({ server: port.server });
+    rooms.on("connection", (socket) => socket.on("message", () => socket.send(id)));
+    return { ...port, node };
+  };
+  const [a, b] = [await start("a"), await start("b")];
+  await world.grant(a.node);
+  expect(String(await (await webSocket(b)).echo("who"))).toBe("a");
 });

@@ -16,6 +16,7 @@ const WORLD = { ...PROCESS_WORLD, connect: () => Promise.reject(new Error("it ha
 test.each([
   [GATEWAY, "Give one of --key-path"],
   [`${GATEWAY} --key-path /t`, "--key-path: "],
+  [`${GATEWAY} --key-header Host`, "use --key-host"],
   [`${GATEWAY} --key-header cadastre-key`, "--key-header: "],
   [`${GATEWAY} --key-path /t --key-path /t/:key`, "--key-path: "],
   [`${GATEWAY} --key-header = --key-header t`, "--key-header: "],

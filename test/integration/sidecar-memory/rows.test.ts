@@ -1,10 +1,11 @@
 // Each row of the guide's table of services, with its flags and a service of its kind. Under steady
 // use it goes through two scale-outs, a scale-in, a killed service and a killed sidecar.
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, onTestFailed, test } from "vitest";
 import { scriptPath } from "../../kit/processes/builds.ts";
 import { cleanUp, TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 import { Users } from "../sidecar-software/changes.ts";
 import { Deployment, type Instance } from "../sidecar-software/deployment.ts";
@@ -94,6 +95,27 @@ test("with --memory lazy, a service that preloads loses writes in a scale-out", 
   expect(await goThrough(run, there(CHANGES[0]))).toEqual([]);
   expect((await audit(run.deployment.nginx.address, run.clients)).lost).not.toEqual([]);
 });
+
+test(
+  "a scale-out while flushes fail loses and doubles no write",
+  { timeout: 300_000 },
+  async () => {
+    const run = await deploy("saves-late", ["--hooks-path", "/_cadastre"]);
+    const outage = path.join(run.deployment.folder, "read-only");
+    const make = async (deployment: Deployment): Promise<void> => {
+      writeFileSync(outage, "");
+      await deployment.run("b");
+      await until(() => deployment.log.includes("until it can be saved"), "a flush fails");
+      await run.users.untilServed();
+      expect(deployment.events("b", "rangeAcquired")).toEqual([]);
+      rmSync(outage);
+    };
+    expect(await goThrough(run, { name: "b joins", make, gainers: ["b"] })).toEqual([]);
+    const { doubled, lost } = await audit(run.deployment.nginx.address, run.clients);
+    expect([doubled, lost]).toEqual([[], []]);
+    expect(run.deployment.events("b", "rangeAcquired")).not.toEqual([]);
+  },
+);
 
 interface Run {
   readonly deployment: Deployment;

@@ -24,11 +24,11 @@ test("a sidecar with another rule exits, and a gateway with one is a problem", a
   const a = await spawn(`sidecar a ${upstream} --key-host --key-query t`);
   await a.says("listening");
   const b = await spawn(`sidecar b ${upstream} --key-path /t/:key`);
-  const gateway = await spawn("gateway --key-header Host");
+  const gateway = await spawn("gateway --key-header X-Tenant");
   expect(await b.ended).toMatchObject({ code: 4 });
   expect(b.output()).toMatch(/cadastre: node a .* from "host", "query t" .* both rules/);
   expect(b.output()).not.toContain("listening");
-  await gateway.says("use --key-host");
+  await gateway.says("listening");
   const status = async () => (await verbs.run("status")).stdout;
   await eventually(async () => expect(await status()).toContain("keyspace t: key rules differ"));
   gateway.child.kill("SIGTERM");

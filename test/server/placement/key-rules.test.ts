@@ -69,8 +69,7 @@ test("of sidecars that start together, exactly those with one rule join", async 
 
 test("a rule is replaced in two deploys, and the second cannot overtake the first", async () => {
   const { causes, nodes, sidecar, start } = await fleet();
-  const [before, after] = [{ header: "Host" }, { host: true }] as const;
-  vi.spyOn(process, "emitWarning").mockReturnValue();
+  const [before, after] = [{ header: "X-Tenant" }, { host: true }] as const;
   const running = { a: await start("a", before), b: await start("b", before) };
   const restart = async (id: "a" | "b", key: Key) => {
     await nodes.run(running[id].leave());
@@ -78,7 +77,7 @@ test("a rule is replaced in two deploys, and the second cannot overtake the firs
     return causes();
   };
   expect(await restart("a", [before, after])).toEqual([
-    'node a has "host", "header host", but node b has "header host"',
+    'node a has "host", "header x-tenant", but node b has "header x-tenant"',
   ]);
   expect(await nodes.error(sidecar("c", after))).toMatchObject(REJECTED);
   expect(await restart("b", [after, before])).toEqual([]);
@@ -233,16 +232,4 @@ test("a gateway reports twice a minute, and its last report expires", async () =
   expect(clients.answeredOf("reportKeyRules")).toHaveLength(4);
   killed.client.close();
   expect(await causes(75_000)).toEqual([]);
-});
-
-test("a node and a gateway each warn once of a key that is the whole Host header", async () => {
-  const { connect, join, nodes } = await fleet();
-  const warn = vi.spyOn(process, "emitWarning").mockClear().mockReturnValue();
-  const options = { keyspace: "kv", key: { header: "Host" } };
-  const a = await nodes.run(join("a"));
-  a.middleware(options);
-  a.middleware(options);
-  connect().gateway(options);
-  await nodes.pass(61_000);
-  expect(warn.mock.calls.map(([error]) => /--key-host/.test(String(error)))).toEqual([true, true]);
 });

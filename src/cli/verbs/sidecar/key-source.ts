@@ -6,10 +6,11 @@ import type { KeyFlags } from "./key-flags.ts";
 
 export function keySourceOf(flags: KeyFlags): KeySource[] {
   const { keyPath: path, keyHeader: header, keyQuery: query, keyCookie: cookie } = flags;
+  const host = flags.keyHost === true ? [{ host: true } as const] : [];
   const sources = Object.entries({ path, header, query, cookie }).flatMap(([kind, texts = []]) =>
-    texts.map((text) => checkedSource(kind, text)),
+    texts.map((text) => checkedSource(kind, text, host)),
   );
-  if (flags.keyHost === true) sources.push({ host: true });
+  sources.push(...host);
   if (sources.length > 0) return sources;
   throw usageError(
     "no flag says where a request has its key",
@@ -17,10 +18,10 @@ export function keySourceOf(flags: KeyFlags): KeySource[] {
   );
 }
 
-function checkedSource(kind: string, text: string): KeySource {
+function checkedSource(kind: string, text: string, host: readonly KeySource[]): KeySource {
   const source = { [kind]: text } as KeySource;
   try {
-    keyReader(source);
+    keyReader([source, ...host]);
   } catch (error) {
     throw error instanceof TypeError ? usageError(`--key-${kind}: ${error.message}`) : error;
   }

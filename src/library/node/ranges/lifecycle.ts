@@ -63,6 +63,8 @@ export type RangeInput =
   /** A split or merge has replaced the range. `inherit` gives the state of the new ranges. */
   | { readonly kind: "replaced" }
   | { readonly kind: "prepared" }
+  /** The application has added its first `acquired` listener, which must hear of this range too. */
+  | { readonly kind: "listenerAdded" }
   | { readonly kind: "wanted"; readonly cause: unknown; readonly urgency: Urgency }
   /** `mustReload`: the application has to acquire the range again, even if it has not flushed. */
   | { readonly kind: "calledOff"; readonly cause: unknown; readonly mustReload?: boolean }
@@ -72,6 +74,8 @@ export type RangeInput =
 export type RangeEffect =
   /** Give the application a new `OwnedRange`, call `acquired`, and send "prepared". */
   | "prepare"
+  /** The same, with the `OwnedRange` that the range has. */
+  | "prepareAgain"
   /** Probe the range's health, and wake the requests that wait for it. */
   | "open"
   /** Wait for the requests, and send "drained". */
@@ -148,6 +152,9 @@ export function step(state: RangeState, input: RangeInput): Step {
       return state.handOver?.isFinal === true ? to(LOST) : to(LOST, "endHandOver");
     case "prepared":
       return to(settled({ ...state, isPrepared: true, mayHaveState: true }), "open");
+    case "listenerAdded":
+      if (!state.isPrepared || state.handOver?.isFinal === true) return to(state);
+      return to(settled({ ...state, isPrepared: false }), "prepareAgain");
     case "wanted":
       return want(state, input.cause, input.urgency);
     case "calledOff":

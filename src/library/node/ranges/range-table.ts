@@ -14,6 +14,7 @@ import type { LeaseEvent } from "../../fence/leases/lease-steps.ts";
 import type { RangeParticipant } from "../../fence/participant.ts";
 import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import { announce } from "./announce.ts";
 import type { PollMemory } from "./drain.ts";
 import { FlushPace } from "./flush-pace.ts";
 import { HandOver, type HandOverParts } from "./hand-over.ts";
@@ -149,6 +150,10 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     this.#input(entry, { kind: "calledOff", cause });
   }
 
+  onListenerAdded(): void {
+    for (const entry of this.all()) this.#input(entry, { kind: "listenerAdded" });
+  }
+
   /** Whether new operations are turned away. A range always serves until its turn to flush. */
   isClosed({ status }: RangeEntry): boolean {
     return status.closedCount > 0 || (this.isClosing && !this.pace.isWaiting(status.handOver));
@@ -177,6 +182,8 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     switch (effect) {
       case "prepare":
         return this.#acquire(entry);
+      case "prepareAgain":
+        return this.#beginPreparation(entry, this.#prepare.bind(this, entry, entry.range));
       case "open":
         return this.#open(entry);
       case "drain":
@@ -361,7 +368,8 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       void done.then(onAbort(this.#parts.stopped, () => ending.abort()));
     const flushed = Promise.all(flushes.map(({ done }) => done));
     const kept = parts.filter((part) => overlapping(continued, part).length > 0);
-    const announced = continued.length > 0 ? this.#announce(kept, continued) : undefined;
+    const { participants } = this.#parts;
+    const announced = continued.length > 0 ? announce(participants, kept, continued) : undefined;
     for (const { effects, entry, state } of steps) {
       const { range } = entry;
       entry.state = state;
@@ -374,16 +382,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       if (sinceMs < Infinity) this.unsettled.set(range.rangeId, sinceMs);
       for (const effect of effects) this.#perform(entry, effect, flushed);
     }
-    for (const participant of this.#parts.participants.all) participant.onReshaped?.(entries);
-  }
-
-  /** Calls `reshaped` when the parts' listeners have ended, and returns how those ended. */
-  async #announce(before: RangeEntry[], after: RangeEntry[]): Promise<Preparation> {
-    const subject = { before: before.map(rangeOf), after: after.map(rangeOf) };
-    const outcomes = await Promise.all(before.map(async ({ status }) => status.preparation));
-    if (outcomes.includes("skipped")) return "skipped";
-    await this.#parts.participants.call({ name: "reshaped", subject, entry: { before, after } });
-    return outcomes.includes("failed") ? "failed" : "prepared";
+    for (const participant of participants.all) participant.onReshaped?.(entries);
   }
 
   #isCurrent(entry: RangeEntry, range: LeasedRange = entry.range): boolean {

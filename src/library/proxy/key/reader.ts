@@ -58,6 +58,12 @@ export function keyReader(given: KeySource | readonly KeySource[]): KeyReader {
 /** Every source that finds a key must find the same, except that a more specific path wins. */
 function agreeingReader(sources: readonly Exclude<KeySource, string>[]): KeyReader {
   const hasHost = sources.some((source) => Reflect.get(Object(source), "host") === true);
+  if (!hasHost && sources.some(isHostHeader)) {
+    throw new TypeError(
+      "the whole Host header would give a tenant a second owner for each port and spelling; use " +
+        "--key-host, or { host: true } in the library, and keep both while older processes run",
+    );
+  }
   const readers = sources
     .map((source) => ({
       // Both are given while one replaces the other, and they would disagree about every port.

@@ -11,7 +11,6 @@ import type { KeySource } from "./reader.ts";
 import { foldCase } from "./text.ts";
 
 const DIGEST_CHARS = 16;
-const HOST_HEADER = "header host";
 
 /** Takes valid sources. Returns undefined for those that cannot be compared. */
 export function keyRulesOf(given: KeySource | readonly KeySource[]): string[] | undefined {
@@ -24,12 +23,6 @@ export function keyRulesOf(given: KeySource | readonly KeySource[]): string[] | 
 export function keyWarnings(given: KeySource | readonly KeySource[]): string[] {
   const rules = distinctRules(given);
   const warnings: string[] = [];
-  if (rules.includes(HOST_HEADER) && !rules.includes("host")) {
-    warnings.push(
-      "the key is the whole Host header, so a port or a capital letter gives a tenant a second " +
-        "owner; use --key-host, or { host: true } in the library",
-    );
-  }
   if (rules.length > KEY_RULES_MAX) {
     warnings.push(
       `there are ${rules.length} key sources, so they are not compared with those of other ` +

@@ -28,8 +28,8 @@ test("a missing or repeated Host header is rejected", () => {
   expect([read([]), read(["a", "a"]), read(["a", "b"])]).toEqual(["400", "400", "400"]);
 });
 
-test("the whole header stays the key, unless the host name is given beside it", () => {
-  expect(read(["A:80"], { header: "host" })).toBe("A:80");
+test("the whole header is refused as the key, unless the host name is given beside it", () => {
+  expect(() => read(["A:80"], { header: "host" })).toThrow("use --key-host");
   expect(read(["A:80"], [{ header: "Host" }, HOST])).toBe("a");
 });
 

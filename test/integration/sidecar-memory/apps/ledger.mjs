@@ -5,6 +5,7 @@
 //   on-demand   It reads a file at the tenant's first request, and writes through.
 //   at-start    It reads all files before it listens, and writes through.
 //   saves-late  It loads and saves in hooks, and otherwise saves only after every fifth entry.
+//               Its releasing hook fails while the file `read-only` exists.
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
@@ -50,7 +51,9 @@ function onRequest({ headers, method }, body) {
 
 const server = createServer((request, response) => {
   const answer = (body) => {
-    if (request.url === "/_cadastre") response.end(onHook(JSON.parse(body)));
+    if (request.headers["cadastre-event"] === "releasing" && existsSync("read-only"))
+      response.writeHead(500).end();
+    else if (request.url === "/_cadastre") response.end(onHook(JSON.parse(body)));
     else if (request.headers["cadastre-key"] === undefined) response.writeHead(404).end();
     else response.end(JSON.stringify(onRequest(request, body)));
   };
