@@ -114,7 +114,7 @@ function Found(props: { cluster: Cluster; keyspace: Keyspace; hex: string }): VN
   const found = usePolled<{ route: { descriptor: Descriptor } }>("v1/directory/lookup", {
     keyspace: name,
     "key.hex": props.hex,
-    hashKey: kind === "HASH" && hashFunction !== "GIVEN" ? "true" : undefined,
+    hashKey: String(kind === "HASH" && hashFunction !== "GIVEN"),
   });
   if (found.value === undefined || found.problem !== undefined) return <Failure of={found} />;
   const { owner, rangeId, epoch } = found.value.route.descriptor;

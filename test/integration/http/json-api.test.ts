@@ -62,6 +62,29 @@ test.each([
   expect([answer.status, await answer.text()]).toEqual([status, expect.stringContaining(words)]);
 });
 
+test("a key of eight bytes is never taken for a position unless the query says so", async () => {
+  await verbs.must("keyspace create hashed --kind hash --partitions 64");
+  const rangeIdsOf = async (query: string): Promise<string> => {
+    const text = await (await get(`directory/${query}&keyspace=hashed`)).text();
+    return /"rangeId":"[^"]+"/.exec(text)?.[0] ?? text;
+  };
+  const hex = Buffer.from("user-100").toString("hex");
+  const owner = await rangeIdsOf("lookup?key=user-100&hashKey=true");
+  const other = await rangeIdsOf(`lookup?key.hex=${hex}&hashKey=false`);
+  expect([owner, other]).toEqual(Array(2).fill(expect.stringMatching(/^"rangeId"/)));
+  expect(other).not.toBe(owner);
+  for (const query of [
+    "lookup?key=user-100",
+    "lookupBatch?keys=user-100",
+    "getHistory?key=user-100",
+    `lookupAt?key=user-100&timeMs=${Date.now()}`,
+  ]) {
+    expect(await rangeIdsOf(query), query).toBe(owner);
+  }
+  expect(await rangeIdsOf(`lookup?key.hex=${hex}`)).toContain("add hashKey=true for a key");
+  expect((await get(`directory/lookup?keyspace=users&key.hex=${hex}`)).status).toBe(200);
+});
+
 test("serves and documents every read, and nothing else", async () => {
   const document = (await (await get("openapi.json")).json()) as { paths: object };
   expect(new Set(Object.keys(document.paths))).toEqual(

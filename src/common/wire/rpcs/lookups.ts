@@ -32,7 +32,10 @@ export interface LookupRequest extends ShardChoice {
   readonly keyspace: string;
   readonly key: Bytes;
   readonly read: ReadOptions;
-  /** The server hashes `key`. Without it, a key of a hash keyspace must be a position. */
+  /**
+   * The server hashes `key`. Without that, a key of a hash keyspace must be a position. The
+   * library's default is true for a string, and false for bytes.
+   */
   readonly hashKey?: boolean | undefined;
 }
 
@@ -56,7 +59,12 @@ export const lookup: Rpc<
   onSplit: "byHandler",
   request: message({ keyspace: name, key, read: readOptions, hashKey: flag, group }),
   answer: message({ header, route, staleness, position: present(key) }),
-  complete: (input) => ({ ...input, key: keyToBytes(input.key), read: input.read ?? LINEARIZABLE }),
+  complete: (input) => ({
+    ...input,
+    key: keyToBytes(input.key),
+    hashKey: input.hashKey ?? (isText(input.key) || undefined),
+    read: input.read ?? LINEARIZABLE,
+  }),
   verify: (request, answer) => unhashed(booleanOf(request.hashKey), answer.position),
 });
 
@@ -119,10 +127,16 @@ export const lookupBatch: Rpc<
   complete: (input) => ({
     ...input,
     keys: input.keys.map(keyToBytes),
+    hashKeys: input.hashKeys ?? (input.keys.some(isText) || undefined),
     read: input.read ?? LINEARIZABLE,
   }),
   verify: (request, answer) => unhashed(booleanOf(request.hashKeys), answer.positions),
 });
+
+/** Text is never a position, even if it has eight bytes. "" stands for the start of a keyspace. */
+function isText(given: Key): boolean {
+  return typeof given === "string" && given !== "";
+}
 
 /**
  * A server from before hashing ignores the request's field and answers for the unhashed bytes. The

@@ -26,6 +26,7 @@ import { type BugReports, bugToRefusal } from "../grpc/bugs.ts";
 import { serveCall } from "../grpc/serve-call.ts";
 import { systemClock, systemTimers } from "../system.ts";
 import { productVersion } from "../../config/version.ts";
+import { withKeysHashed } from "./keys.ts";
 import { openApiDocument } from "./openapi.ts";
 import { messageToJson, type Plain } from "./proto-json.ts";
 import { parametersOf, queryToMessage } from "./query.ts";
@@ -121,10 +122,7 @@ class JsonApi {
   #rpcHandler(route: ApiRoute): readonly [string, ApiHandler] {
     const parameters = parametersOf(route.requestType);
     return this.#handler(route.path, route.row, (exchange) => {
-      const message = queryToMessage(
-        parameters,
-        (exchange.request.url ?? "").replace(/^[^?]*/, ""),
-      );
+      const message = queryToMessage(parameters, queryOf(exchange.request));
       if (!message.ok) return sendRefusal(exchange.response, message.error);
       return route.row.kind === "unary"
         ? this.#call(route, message.value, exchange)
@@ -132,12 +130,15 @@ class JsonApi {
     });
   }
 
-  async #call(route: ApiRoute, message: Plain, { response, caller }: Exchange): Promise<void> {
+  async #call(route: ApiRoute, message: Plain, exchange: Exchange): Promise<void> {
+    const { caller, request, response } = exchange;
     const scope = new CallScope(DEADLINE_MS_DEFAULT, caller);
+    const query = new URLSearchParams(queryOf(request));
+    const service = withShard(route, methodOf(this.#services, route));
     response.once("close", () => scope.cancel());
     const method = {
       row: route.row,
-      service: withShard(route, methodOf(this.#services, route)),
+      service: withKeysHashed(route, query, this.#services.directory, service),
       admission: this.#admission,
       admissionClass: "other",
       reports: this.#options,
@@ -209,6 +210,10 @@ class JsonApi {
     }
     refuseWatch(response, refusal("TRANSIENT", "the stream ended; resume it at another server"));
   }
+}
+
+function queryOf({ url = "" }: IncomingMessage): string {
+  return url.replace(/^[^?]*/, "");
 }
 
 function answerToJson({ answerType }: ApiRoute, bytes: Buffer): Plain {
