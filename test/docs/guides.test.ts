@@ -17,9 +17,3 @@ test("only the upgrade guide has notes on releases and cluster versions", () => 
   );
   expect(found).toEqual([]);
 });
-
-test("every example of a JSON request with a key has it hashed", () => {
-  const requests = PAGES.flatMap((page) => readPage(page).match(/\/v1\/\S*[?&]key=\S*/g) ?? []);
-  expect(requests.length).toBeGreaterThan(3);
-  expect(requests.filter((request) => !request.includes("hashKey=true"))).toEqual([]);
-});

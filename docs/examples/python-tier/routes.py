@@ -116,19 +116,25 @@ def route(position, refused_epoch):
 
 def send(key, method, url, body):
     operation, deadline, refused_epoch, pause = uuid.uuid4(), time.monotonic() + 20, -1, 0.02
+    started, may_have_run = time.monotonic(), False
     while time.monotonic() < deadline:
         to, at = route(position_of(key), refused_epoch)
         claim = dict(cluster=cluster_id, keyspace=to.keyspace, key=quote(key, safe=""),
                      node=to.owner.node_id, epoch=to.epoch, operation=operation)
+        if may_have_run:  # The age marks a repeat, which the owner runs only if that is harmless.
+            claim["age"] = 1 + int(1000 * (time.monotonic() - started))
         headers = {f"cadastre-{name}": str(value) for name, value in claim.items()}
         if at:  # Without an owner, or without its answer, we wait for the watch to name another.
             with suppress(OSError, HTTPException, ValueError, LookupError, TypeError):
                 with closing(HTTPConnection(at[0], timeout=5)) as node:
+                    node.connect()
+                    was_unknown, may_have_run = may_have_run, True
                     node.request(method, url, body, headers)
                     response = node.getresponse()
                     answer = response.read()
                 is_final = "cadastre-answered" in response.headers
                 reason = None if is_final else json.loads(answer)["error"]["reason"]
+                may_have_run = was_unknown or reason == "UNCERTAIN"
                 if reason in STALE:
                     refused_epoch = to.epoch
                 elif reason not in BUSY:

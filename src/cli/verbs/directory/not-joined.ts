@@ -21,7 +21,7 @@ export function noteNotJoined(
     if (keyspaces.length === 0 || keyspaces.includes(keyspace)) return [];
     context.note(
       `Node ${nodeId} did not join for keyspace ${keyspace}, only for ${keyspaces.join(", ")}. ` +
-        "It may refuse these ranges' work, or do it as the wrong service.",
+        "The library rejects the requests of such ranges.",
     );
     return [nodeId];
   });
