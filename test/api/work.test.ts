@@ -204,7 +204,7 @@ test("bad arguments are refused with a remedy", async () => {
 
 test("a storage node that names no keyspaces leaves a worker's ranges to the workers", async () => {
   const { app, start, until } = await workers({ kind: "hash", partitions: 4 });
-  const node = await app.add("web", { keyspaces: undefined });
+  const node = await app.add("web", { keyspaces: "all" });
   await app.until(() => node.ranges().length === 4);
   await start("a");
   await until("aaaa");

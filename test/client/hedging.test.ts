@@ -18,7 +18,7 @@ const ADDRESSES = ["a:1", "b:1", "c:1"];
 const OWNER = { nodeId: "n1", incarnation: 1 as Incarnation };
 
 const read = (client: Client, options?: CallOptions): Promise<unknown> =>
-  client.directory.lookup({ keyspace: "k", key: "x" }, options);
+  client.directory.lookup({ keyspace: "k", key: "x", hashKey: false }, options);
 const mutate = (client: Client, options?: CallOptions): Promise<unknown> =>
   client.ownership.openSession({ owner: OWNER, group: 1 as GroupId }, options);
 

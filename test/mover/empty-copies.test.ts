@@ -45,7 +45,7 @@ function holdUp(world: MoverWorld): void {
 test.each([256, 1_000])("%i new ranges get their copies with few entries", async (partitions) => {
   const world = new MoverWorld();
   await world.cadastre.ensureKeyspace("other", { data: "local" });
-  for (const id of "abc") await world.start(id, { keyspaces: undefined });
+  for (const id of "abc") await world.start(id, { keyspaces: "all" });
   await world.pass(5_000);
   const [before, startMs] = [await entryCount(world), world.clock.nowMs()];
   await world.keyspace({ ...SAFE, partitions, placement: "auto" });

@@ -63,7 +63,7 @@ test("a node that was down during the purge forgets the keyspace when it returns
   const world = await written(epochs);
   await world.kill("a");
   await remove(world, true);
-  await world.start("a", { epochs, keyspaces: [] });
+  await world.start("a", { epochs, keyspaces: "all" });
   await world.pass(2_000);
   expect(await traces(world, epochs)).toEqual(NOTHING);
 });

@@ -107,9 +107,9 @@ test("an acquired listener that fails is called again, and the range waits for i
   expect(warnings).toEqual(["disk is busy", "disk is busy"]);
 });
 
-test("a node that names no keyspace serves one that is created later", async () => {
+test("a node that asks for all keyspaces serves one that is created later", async () => {
   const world = new World();
-  const node = await world.join("a", { keyspaces: undefined, dataDir: "a" });
+  const node = await world.join("a", { keyspaces: "all", dataDir: "a" });
   node.http(({ key }) => ({ body: key }));
   await world.keyspace({ partitions: 4 });
   await world.grant(node);
@@ -154,10 +154,10 @@ test("closing a connection lets its nodes leave, and ends its use", async () => 
 test.each<[Partial<JoinOptions>, string]>([
   [{ id: "a/b" }, 'id is "a/b"; use 1 to 64'],
   [{ address: "8001" }, "give host:port"],
-  [{ keyspaces: "kv" as unknown as string[] }, "not a list of names"],
+  [{ keyspaces: "kv" as unknown as string[] }, "list those that this node serves"],
   [{ keyspaces: ["vk"] }, "there is no keyspace vk"],
   [{}, "keyspace kv has local data; give dataDir"],
-  [{ keyspaces: [] }, "this node may serve local data; give dataDir"],
+  [{ keyspaces: "all" }, "this node may serve local data; give dataDir"],
   [{ deduplication: { maxBytes: 0 } }, "maxBytes is 0"],
 ])("joining with %o is rejected before anything is registered", async (options, message) => {
   const world = new World();

@@ -159,7 +159,7 @@ test.each([
   const world = await MoverWorld.start("a");
   await world.kill("a");
   world.stores.set("a", new MemoryStore());
-  (await world.start("a", { keyspaces: [] })).on("warning", () => {});
+  (await world.start("a", { keyspaces: "all" })).on("warning", () => {});
   await world.pass(2_000);
   await world.cadastre.ensureKeyspace("new", { partitions: 2, data: "local", ...terms });
   await world.pass(10_000);

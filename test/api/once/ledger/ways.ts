@@ -54,7 +54,8 @@ async function viaRoutesOrGateway(ledger: Ledger, cadastre: Cadastre): Promise<S
         else resolve(headers["cadastre-outcome"] === "not-applied" ? "notApplied" : "unknown");
       });
       request.on("error", () => resolve("unknown")).end(entry);
-      if (!ledger.isCalm && ledger.prng.chance(0.2)) void ledger.pass(200).then(() => request.destroy());
+      if (!ledger.isCalm && ledger.prng.chance(0.2))
+        void ledger.pass(200).then(() => request.destroy());
     });
   return (account, entry) => (ledger.prng.chance(0.5) ? routed : plain)(account, entry);
 }
