@@ -78,11 +78,12 @@ export function middleware(front: Front, onAttach: (server: Server) => void): Mi
  * key. This attaches the server at the node's port before its first handshake is read. Returns the
  * function that ends the watch.
  */
-export function attachAtPort({ attach }: ProxyControls, address: string): () => void {
+export function attachAtPort(controls: ProxyControls, address: string): () => void {
   const port = Number(/:(\d+)(?:#.*)?$/s.exec(address)?.[1]);
   const onConnection = (message: unknown): void => {
     const { socket } = message as { readonly socket: Socket & { readonly server?: Server } };
-    if (socket.server?.listenerCount("upgrade") && socket.localPort === port) attach(socket.server);
+    if (socket.server?.listenerCount("upgrade") && socket.localPort === port)
+      controls.attach(socket.server);
   };
   subscribe(CONNECTIONS, onConnection);
   return () => void unsubscribe(CONNECTIONS, onConnection);

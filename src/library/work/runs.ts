@@ -27,6 +27,12 @@ const RECOVERY_MS = 5_000;
 /** A call that has run for this long clears the count of failures. */
 const STEADY_MS = 60_000;
 const LEASE_LOOK_MS = 20;
+/**
+ * A call that has outlasted its time to stop by this much counts as hung. Nobody works on its range
+ * meanwhile, so the range is reported as unready, and goes elsewhere (law 50).
+ */
+const HUNG_MS = 5_000;
+const HUNG = { why: "its worker has not returned since it was told to stop" };
 
 /** What a worker's function is told about its range. */
 export interface WorkContext {
@@ -111,9 +117,14 @@ export class Runs implements RangeParticipant {
 
   /** Resolves when the call has returned, and rejects if it has thrown instead of saving. */
   async releasing(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
+    const { onFailure, releaseMs, timers } = this.#parts;
     const run = runOf(range, entry);
-    run?.stopping.abort();
-    const error = await run?.done;
+    if (run === undefined) return;
+    run.stopping.abort();
+    const ended = await limited(run.done, timers, releaseMs + HUNG_MS, range.signal);
+    if (ended.kind === "timedOut") onFailure(range, HUNG);
+    const error = await run.done;
+    if (ended.kind === "timedOut") onFailure(range, undefined);
     if (error !== undefined) throw new FinalFlushError(`its worker threw: ${error.message}`);
   }
 

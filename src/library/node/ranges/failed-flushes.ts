@@ -63,7 +63,11 @@ export class FailedFlushes {
   }
 
   get givenUp(): UnflushedRange[] {
-    return [...this.#givenUp.values()].map(({ sinceMs: _, ...range }) => range);
+    return [...this.#givenUp.values()].map(({ keyspace, rangeId, why }) => ({
+      keyspace,
+      rangeId,
+      why,
+    }));
   }
 
   /** Whether an optional hand-over of the range is put off without a try. */
