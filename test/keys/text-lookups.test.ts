@@ -10,8 +10,8 @@ test("a lookup of a string of eight bytes finds the range that routes use", asyn
   const batch = await directory.lookupBatch({ keyspace: "kv", keys });
   for (const [at, key] of keys.entries()) {
     const { route } = await directory.lookup({ keyspace: "kv", key });
-    const found = [route, batch.routes[batch.routeOfKey[at]]];
+    const found = [route, batch.routes[batch.routeOfKey[at] ?? -1]];
     const { rangeId } = routes.peek(key)?.descriptor ?? {};
-    expect(found.map(({ descriptor }) => descriptor.rangeId)).toEqual([rangeId, rangeId]);
+    expect(found.map((one) => one?.descriptor.rangeId)).toEqual([rangeId, rangeId]);
   }
 });

@@ -6,17 +6,23 @@
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import type { EpochMemory } from "../fence/epochs/epochs.ts";
 import { type LineageStore, markedKeyspaces } from "../fence/lineage/own-data.ts";
+import type { JoinOptions } from "./join-options.ts";
 
 const CHOICE = 'list those that it serves in keyspaces, or give keyspaces: "all"';
 
-/** Throws a TypeError unless exactly one keyspace was ensured. */
-export function impliedKeyspace(nodeId: string, ensured: Iterable<string> = []): string {
+/** Throws a TypeError if the options name no keyspaces, unless exactly one was ensured. */
+export function withKeyspaces(
+  given: JoinOptions,
+  ensured: Iterable<string> = [],
+): { readonly options: JoinOptions; readonly implied: string | undefined } {
+  if (given.keyspaces !== undefined) return { options: given, implied: undefined };
   const names = [...ensured];
   const [only] = names;
-  if (only !== undefined && names.length === 1) return only;
+  if (only !== undefined && names.length === 1)
+    return { options: { ...given, keyspaces: [only] }, implied: only };
   const what = only === undefined ? "none" : `several (${names.join(", ")})`;
   throw new TypeError(
-    `node ${nodeId} names no keyspaces, and its connection has ensured ${what}; ${CHOICE}`,
+    `node ${given.id} names no keyspaces, and its connection has ensured ${what}; ${CHOICE}`,
   );
 }
 

@@ -15,7 +15,7 @@ import type { Host } from "../host.ts";
 import { registeredAddress } from "../http/address.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
 import { keyRulesOf } from "../proxy/key/rules.ts";
-import { impliedKeyspace } from "./implied-keyspace.ts";
+import { withKeyspaces } from "./implied-keyspace.ts";
 import { checkJoinOptions, drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
@@ -50,9 +50,7 @@ export async function openNode<Node>(
   hooks: NodeHooks,
   build: (parts: NodeParts) => Node,
 ): Promise<Node> {
-  const implied =
-    given.keyspaces === undefined ? impliedKeyspace(given.id, host.ensured) : undefined;
-  const options = implied === undefined ? given : { ...given, keyspaces: [implied] };
+  const { implied, options } = withKeyspaces(given, host.ensured);
   checkJoinOptions(options, hooks.isWorker);
   const { client, clock, timers } = host;
   const world = { ...options, client, clock, timers };

@@ -70,7 +70,10 @@ test.each([
     await before.join("b");
     for (const id of ["a", "b"]) await before.kill(id);
     await restore(before.cluster, await backupOf(before.cluster), STOPPED);
-    const joining = new VirtualNodes({}, before).join("b", { ...EMPTY, keyspaces });
+    const joining = new VirtualNodes({}, before).join("b", {
+      ...EMPTY,
+      keyspaces: keyspaces.length === 0 ? "all" : keyspaces,
+    });
     expect(await joining.catch((error: unknown) => error)).toMatchObject(outcome);
   },
 );
