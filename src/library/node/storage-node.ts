@@ -309,13 +309,17 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
    * listening until it resolves. Further calls wait for the first. If the cluster is unavailable,
    * it still resolves, and the leases expire. The result lists the ranges that were not saved.
    */
-  async leave(options: { readonly timeoutMs?: number | undefined } = {}): Promise<LeaveResult> {
+  async leave(
+    options: { readonly timeoutMs?: number | undefined } = {},
+  ): Promise<LeaveResult & void> {
     warnOfLeaveOptions(options, this.#parts.host.log);
     const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
     const statedMs = options.timeoutMs ?? this.#parts.options.leaveTimeoutMs;
     await this.#leave(timeoutMs, statedMs !== undefined);
-    return { unflushed: this.#parts.life.failedFlushes.givenUp };
+    const result: LeaveResult = { unflushed: this.#parts.life.failedFlushes.givenUp };
+    // The type includes `void`, so that a function which returns `Promise<void>` can return this.
+    return result as LeaveResult & void;
   }
 
   #leave(timeoutMs: number, isStated: boolean): Promise<void> {

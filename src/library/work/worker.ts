@@ -81,7 +81,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
   }
 
   /** Stops every call, waits for it, and hands its range to another worker. */
-  leave(options?: { readonly timeoutMs?: number | undefined }): Promise<LeaveResult> {
+  leave(options?: { readonly timeoutMs?: number | undefined }): Promise<LeaveResult & void> {
     return this.#node.leave(options);
   }
 
