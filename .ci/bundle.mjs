@@ -39,9 +39,11 @@ const REQUIRED_PART = /(?<=^|^const \S+ = )require\("\.\/[^"]+"\)/gm;
 
 const SHARED = { cwd: ROOT, platform: "node", external: isExternal };
 
-/** Zod checks the configuration. By itself it loads a hundred files. */
+/** By itself, Zod loads a hundred files. Commander is an ES module, which some loaders refuse. */
+const BUNDLED = ["commander", "zod"];
+
 function isExternal(id) {
-  return id !== "zod" && !id.startsWith(".") && !path.isAbsolute(id);
+  return !BUNDLED.includes(id) && !id.startsWith(".") && !path.isAbsolute(id);
 }
 
 function entries() {
@@ -129,7 +131,10 @@ async function bundle(folder) {
     input: path.join(ROOT, "src/cli/sidecar/child/watchdog-main.ts"),
     output: { dir: path.join(folder, "bundle"), format: "cjs", strict: true, comments: false },
   });
-  fs.cpSync(path.join(ROOT, "node_modules/zod/LICENSE"), path.join(folder, "bundle/LICENSE-zod"));
+  for (const name of BUNDLED) {
+    const license = path.join(ROOT, "node_modules", name, "LICENSE");
+    fs.cpSync(license, path.join(folder, `bundle/LICENSE-${name}`));
+  }
   // This also makes the declarations those of CommonJS, which both kinds of project can import.
   fs.writeFileSync(path.join(folder, "package.json"), '{ "type": "commonjs" }\n');
 }
