@@ -131,9 +131,9 @@ test("a verb loads only what it uses", async () => {
   const verb = (...words: string[]) =>
     loadedBy(`process.argv = ["", "", ...${JSON.stringify(words)}];
       require(${JSON.stringify(BINARY)})`);
-  expect((await verb("--help")).packages).toEqual(["commander"]);
+  expect((await verb("--help")).packages).toEqual([]);
   const status = await verb("status", "--timeout=100ms", `--endpoints=${await freeAddress()}`);
-  expect(status.packages).toEqual([...GRPC, "commander"]);
+  expect(status.packages).toEqual(GRPC);
   expect(status.folders).toContain("cli/verbs/status");
   expect(status.folders.filter((one) => /raft|machine|library\/node/.test(one))).toEqual([]);
 });
