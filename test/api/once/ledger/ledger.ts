@@ -1,5 +1,5 @@
-// A ledger application under faults, whichever way it has joined. Each request adds one entry with a
-// name of its own, so the entries show how often it has taken effect.
+// A ledger application under faults, whichever way it has joined. Each request adds one entry with
+// a name of its own, so the entries show how often it has taken effect.
 import { expect } from "vitest";
 import { Prng } from "../../../../src/common/base/prng.ts";
 import { CoordinationError } from "../../../../src/index.ts";

@@ -7,6 +7,7 @@ import { spanContains } from "../../../../src/common/base/span.ts";
 import {
   type Cadastre,
   failed,
+  type OwnedRange,
   type RequestContext,
   type StorageNode,
 } from "../../../../src/index.ts";
@@ -249,13 +250,14 @@ function flushingNode(ledger: Ledger): Way {
     async join(cadastre, id) {
       const unsaved = new Map<string, { position: Uint8Array; account: string }>();
       const node = await join(cadastre, id);
-      node.on("releasing", async ({ span }) => {
+      const flush: (range: OwnedRange) => unknown = async ({ span }) => {
         await ledger.pass(50);
         if (ledger.isDatabaseDown) throw new Error("the database is down");
         for (const [entry, { account, position }] of unsaved)
           if (spanContains(span, position) && unsaved.delete(entry))
             ledger.database.get(account)?.push(entry);
-      });
+      };
+      node.on("releasing", flush);
       node.on("lost", ({ span }) => {
         for (const [entry, { position }] of unsaved)
           if (spanContains(span, position)) unsaved.delete(entry);
