@@ -23,6 +23,8 @@ export interface Way {
   readonly terms: KeyspaceOptions;
   /** Default: all of them. */
   readonly faults?: readonly Fault[];
+  /** The longest pause of a caller between two requests. Default: 300 ms. */
+  readonly pauseMs?: number;
   /** Default: 1. */
   readonly effectsOfRequest?: number;
   /** The application has ensured its keyspace on `cadastre`, and joins without further options. */
@@ -75,7 +77,7 @@ export class Ledger extends World {
       for (let count = 0; !isOver; count++) {
         const entry = `${caller}.${count}`;
         this.outcomes.set(entry, await send(this.prng.pick(ACCOUNTS), entry));
-        await this.pass(this.prng.nextInteger(50, 300));
+        await this.pass(this.prng.nextInteger(50, way.pauseMs ?? 300));
       }
     };
     const callers = Array.from({ length: CALLERS }, (_, caller) => call(caller));

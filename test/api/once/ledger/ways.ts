@@ -205,6 +205,7 @@ function readyStore(ledger: Ledger): Way {
   return {
     terms: { replicas: 3 },
     effectsOfRequest: 3,
+    pauseMs: 3_000,
     caller: viaRoutes,
     async join(cadastre, id) {
       const store = await open();
