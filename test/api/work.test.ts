@@ -155,7 +155,7 @@ test("a function that needs no number goes on working in such a keyspace, and sp
 
 test.each([
   { name: "throws", saveMs: 0, isLate: false },
-  { name: "is late", saveMs: 18_000, isLate: true },
+  { name: "is late", saveMs: 40_000, isLate: true },
 ])("a function that $name in a hand-over for balance is started again", async (given) => {
   const { app, overlaps, start, until } = await workers({ splitAt: ["m"] });
   const [signals, ends] = [[] as AbortSignal[], [] as boolean[]];
@@ -175,18 +175,18 @@ test.each([
   expect(problems).toMatchObject([{ kind: "flushFails", subject: "a" }]);
   expect([a.ranges().length, signals.some(({ aborted }) => aborted)]).toEqual([2, false]);
   isDown = false;
-  await app.pass(6 * given.saveMs);
+  await app.pass(12 * given.saveMs);
   await until("ab");
   expect(overlaps).toEqual([]);
 });
 
-test("a function that hangs in a hand-over for balance does not stop the work for long", async () => {
+test("a function that hangs in a hand-over for balance loses its range after five minutes", async () => {
   const { app, running, start, until } = await workers({ splitAt: ["m"] });
   await start("a", ({ signal }) => new Promise((end) => signal.addEventListener("abort", end)));
   await until("aa");
   await start("b");
   await app.until(() => [...running.keys()].some(({ stopping }) => stopping.aborted));
-  await app.pass(30_000);
+  await app.pass(295_000);
   expect([...running.values()]).toEqual(["a", "a"]);
   await app.until(() => [...running.values()].includes("b"));
   expect(app.warnings.join()).toContain("without its unsaved state");

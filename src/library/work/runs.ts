@@ -28,10 +28,10 @@ const RECOVERY_MS = 5_000;
 const STEADY_MS = 60_000;
 const LEASE_LOOK_MS = 20;
 /**
- * A call that has outlasted its time to stop by this much counts as hung. Nobody works on its range
- * meanwhile, so the range is reported as unready, and goes elsewhere (law 50).
+ * A late call may still be saving, so balancing leaves it alone (law 56). After as long as law 50
+ * gives a load, it counts as hung: its range is reported as unready, and goes elsewhere.
  */
-const HUNG_MS = 5_000;
+const HUNG_MS = 300_000;
 const HUNG = { why: "its worker has not returned since it was told to stop" };
 
 /** What a worker's function is told about its range. */
@@ -121,7 +121,7 @@ export class Runs implements RangeParticipant {
     const run = runOf(range, entry);
     if (run === undefined) return;
     run.stopping.abort();
-    const ended = await limited(run.done, timers, releaseMs + HUNG_MS, range.signal);
+    const ended = await limited(run.done, timers, Math.max(releaseMs, HUNG_MS), range.signal);
     if (ended.kind === "timedOut") onFailure(range, HUNG);
     const error = await run.done;
     if (ended.kind === "timedOut") onFailure(range, undefined);

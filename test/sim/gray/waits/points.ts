@@ -49,8 +49,10 @@ export const POINTS: readonly Point[] = [
   { name: "NodeEvents.reshaped", kinds: ["node"], ...LOAD },
   { name: "SeatOptions.decideBounds", kinds: ["node", "worker"] },
   { name: "SeatOptions.isHealthy", kinds: [...LIBRARY, "copies"], ways: FAILS },
-  // A function that hangs is one that never returns after it was told to stop.
-  { name: "WorkFunction", kinds: ["worker"], withinMs: 45_000 },
+  // A function that hangs is one that never returns after it was told to stop. It looks like a
+  // slow save, which balancing must not cut short (law 56): five minutes, and then 45 s.
+  { name: "WorkFunction", kinds: ["worker"], ways: HANGS, withinMs: 345_000, step: "worker" },
+  { name: "WorkFunction", kinds: ["worker"], ways: FAILS, withinMs: 45_000 },
   ...["acquired", "releasing", "lost", "reshaped", "reset"].map((event): Point => {
     return { name: `hook.${event}`, kinds: ["sidecar"], ...LOAD };
   }),
