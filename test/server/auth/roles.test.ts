@@ -315,7 +315,8 @@ test.each([
     checkServerIdentity: () => undefined,
   });
   onTestFinished(() => void setImmediate(() => session.destroy()));
-  const beat = HEARTBEAT.encodeRequest(beatOf(id, { node: { ...beatOf(id).node, keyspaces } }));
+  const node = { ...beatOf(id).node, keyspaces, allKeyspaces: keyspaces.length === 0 };
+  const beat = HEARTBEAT.encodeRequest(beatOf(id, { node }));
   const headers = { "content-type": "application/grpc", authorization: `Bearer ${token}` };
   const stream = session
     .request({ ":method": "POST", ":path": HEARTBEAT.path, ...headers })
