@@ -8,10 +8,12 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { compareStrings } from "../common/base/collections/ordered-map.ts";
 import { CALL_ID_CHARS, CHAIN_TURNS_MAX } from "./claim.ts";
 import { HANDLER_FRAME, type RunningHandler } from "./running-handler.ts";
 
 const STACK_FRAMES_MAX = 200;
+const WAITING_IDS_MAX = 16;
 /** An async function that returns a promise subscribes to it only in a later microtask. */
 const LINKING_MICROTASKS = 3;
 
@@ -25,22 +27,37 @@ export function isInChain({ chain, openCalls }: RunningHandler): boolean {
   return chain !== "" || openCalls !== undefined;
 }
 
-/** Gives `call` the handler's chain if that awaits the result, also through other promises. */
+/**
+ * Gives `call` the handler's chain if that awaits the result, also through other promises. Each
+ * attempt asks anew, so the repeats of a slow call also name the calls that wait for its handler.
+ */
 export async function callInChain<T>(
-  { chain, openCalls }: RunningHandler,
-  call: (chain: string | undefined) => Promise<T>,
+  handler: RunningHandler,
+  call: (chainOf?: () => string) => Promise<T>,
 ): Promise<T> {
+  const { openCalls } = handler;
   for (let count = 0; count < LINKING_MICROTASKS; count++) await Promise.resolve();
-  if (!callSites().some((site) => site.getFunctionName() === HANDLER_FRAME))
-    return await call(undefined);
-  if (openCalls === undefined) return await call(chain);
+  if (!callSites().some((site) => site.getFunctionName() === HANDLER_FRAME)) return await call();
+  if (openCalls === undefined) return await call(() => handler.chain);
   const id = newCallId();
   openCalls.add(id);
   try {
-    return await call((chain + id).slice(-CHAIN_TURNS_MAX * id.length));
+    return await call(() =>
+      (waitingIds(handler, id) + handler.chain + id).slice(-CHAIN_TURNS_MAX * id.length),
+    );
   } finally {
     openCalls.delete(id);
   }
+}
+
+/**
+ * Handlers on several nodes may each wait for the next one's key. A call passes on only ids below
+ * its own, so only the lowest id gets all the way round, and only one call is refused.
+ */
+function waitingIds({ waitingChains }: RunningHandler, ownId: string): string {
+  const ids = waitingChains?.().flatMap((chain) => chain.split(/(?<=;)/)) ?? [];
+  const lowest = [...new Set(ids)].filter((id) => id < ownId).toSorted(compareStrings);
+  return lowest.slice(0, WAITING_IDS_MAX).join("");
 }
 
 export function hasOpenCall(chain: string, openCalls: ReadonlySet<string>): boolean {

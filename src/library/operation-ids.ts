@@ -10,7 +10,7 @@ import { ageOf, mayHaveRun, noteUncertain } from "./client/routing/attempts/age.
 import { RouteError } from "./client/routing/route-error.ts";
 import type { OperationId } from "./client/routing/types.ts";
 import { digestOf } from "./operation.ts";
-import type { RunningHandler } from "./running-handler.ts";
+import { isWithdrawable, type RunningHandler } from "./running-handler.ts";
 
 const UNRESOLVED_MAX = 100_000;
 
@@ -73,6 +73,7 @@ export class OperationIds {
       // In a repeat the outcome is always unknown, so the call's own attempts decide.
       const isUnapplied =
         error instanceof RouteError &&
+        isWithdrawable(error.reason) &&
         (error.outcome === "notApplied" || !error.attempts.some(mayHaveRun));
       if (isUnapplied) write.withdraw();
       throw error;

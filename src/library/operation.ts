@@ -16,8 +16,8 @@ export const AGE_MARGIN_MS = 1_000;
 /** 132 bits in base64url. */
 const DIGEST_CHARS = 22;
 const DERIVED = "nested:";
-/** The forms of the ids that a route cache counts up, and that nested writes derive. */
-const GENERATED_ID = /^(?:client-[\da-f]{16}\/\d+|nested:[\w-]{22})$/;
+/** The form of the ids that a route cache counts up. */
+const GENERATED_ID = /^client-[\da-f]{16}\/\d+$/;
 
 /** A short form of a route, credentials or a body, which is fit for a header and for storing. */
 export function digestOf(data: string | Uint8Array): string {
@@ -34,8 +34,8 @@ export function derivedId(name: string): string {
 }
 
 /**
- * Whether the id stands for one body. The library never changes the body under an id of its own,
- * and a handler that runs again may put a new timestamp into a nested write.
+ * Whether the id could come with another body: a caller has chosen it, or a handler that may do
+ * something else in its next run has derived it. A route cache never changes a body.
  */
 export function isChosenId(id: string | undefined): boolean {
   return id !== undefined && !GENERATED_ID.test(id);
@@ -54,7 +54,7 @@ export function isSameBody(first: string | undefined, again: string | undefined)
 export function otherBody(): Refusal {
   const message =
     "this operation id was used with another body, and this request was not run; " +
-    "repeat the first body, or use a new id";
+    "repeat the first body (a handler must send the same in every run), or use a new id";
   return localRefusal("EXPIRED_ID", message, { metadata: { cause: "body" } });
 }
 

@@ -300,10 +300,10 @@ export class Routes {
     }
     let key = keyToBytes(given);
     if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
-    let callChain: string | undefined;
+    let chainOf: (() => string) | undefined;
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
-      const claim = checkClaim({ keyspace: this.keyspace, key, callChain, ...to });
+      const claim = checkClaim({ keyspace: this.keyspace, key, callChain: chainOf?.(), ...to });
       if (claim.ok) return send({ claim: claim.value, ...to }, control);
       return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
     };
@@ -336,8 +336,8 @@ export class Routes {
     if (parent === undefined || !isInChain(parent)) return start();
     // The caller may reuse its bytes as soon as we return.
     if (key === given) key = Buffer.from(key);
-    return callInChain(parent, (chain) => {
-      callChain = chain;
+    return callInChain(parent, (found) => {
+      chainOf = found;
       return start();
     });
   }

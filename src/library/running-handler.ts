@@ -5,6 +5,7 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { type Reason, reasonRow } from "../common/wire/errors.ts";
 import type { Timers } from "./client/ports.ts";
 import type { RequestContext, Some } from "./node/request.ts";
 import { derivedId } from "./operation.ts";
@@ -12,7 +13,18 @@ import { derivedId } from "./operation.ts";
 /** The name by which call-chain.ts finds a handler in a stack trace. */
 export const HANDLER_FRAME = "cadastreHandler";
 
+/** By target: the next write's number, and the numbers that failed writes have given back. */
+type Ordinals = Map<string, { next: number; readonly withdrawn: number[] }>;
+
+/** A part of a handler that another run may skip, or that one run may begin again. */
+interface Step {
+  readonly handler: RunningHandler;
+  readonly name: string;
+  readonly ordinals: Ordinals;
+}
+
 const CURRENT = new AsyncLocalStorage<RunningHandler>();
+const STEP = new AsyncLocalStorage<Step>();
 
 /** A write that a handler has started without an operation id. */
 export interface NestedWrite {
@@ -21,6 +33,15 @@ export interface NestedWrite {
   readonly operationAgeMs: number | undefined;
   /** Call it if the write has certainly not run. The handler's next try then gets the same id. */
   withdraw(): void;
+}
+
+/**
+ * Whether a failure says that nothing has run, and asks for a retry. A final refusal may come from
+ * a handler that has made nested writes under the id, so that id is never used again.
+ */
+export function isWithdrawable(reason: Reason): boolean {
+  const { outcome, retry } = reasonRow(reason);
+  return outcome !== "unknown" && retry !== "never";
 }
 
 /** What the node knows of a handler's request besides its contexts. */
@@ -36,7 +57,12 @@ export interface HandlerSetting {
 
 export class RunningHandler {
   readonly setting: HandlerSetting;
-  readonly chain: string;
+  /** That of its request's latest attempt. */
+  chain: string;
+  /** Set by the ready store: the chains of the requests that wait for this handler's turns. */
+  waitingChains: (() => readonly string[]) | undefined;
+  /** Set by the ready store, which then looks for a cycle. */
+  onChain: (() => void) | undefined;
   /** The ids of the calls that it awaits now. undefined: it has not had a key's turn. */
   openCalls: Set<string> | undefined;
   /** How many of its nested writes may have taken effect. */
@@ -44,7 +70,7 @@ export class RunningHandler {
   /** Cleared at the end, because a timer of the handler's keeps this object. */
   contexts: Some<RequestContext> | undefined;
   #onEnd: (() => void)[] | undefined;
-  #ordinals: Map<string, { next: number; readonly withdrawn: number[] }> | undefined;
+  #ordinals: Ordinals | undefined;
 
   constructor(contexts: Some<RequestContext>, setting: HandlerSetting) {
     this.contexts = contexts;
@@ -56,6 +82,12 @@ export class RunningHandler {
   static current(): RunningHandler | undefined {
     const handler = CURRENT.getStore();
     return handler?.hasEnded === false ? handler : undefined;
+  }
+
+  /** The writes of `work` are numbered by themselves, so those after it keep their ids. */
+  static step<T>(name: string, work: () => T): T {
+    const handler = RunningHandler.current();
+    return handler === undefined ? work() : STEP.run({ handler, name, ordinals: new Map() }, work);
   }
 
   get hasEnded(): boolean {
@@ -72,6 +104,12 @@ export class RunningHandler {
     return runInFrame(this, handler);
   }
 
+  /** A repeat may know of more calls that wait for the request than the first attempt did. */
+  noteRepeat(chain: string): void {
+    this.chain = chain;
+    this.onChain?.();
+  }
+
   onEnd(listener: () => void): void {
     (this.#onEnd ??= []).push(listener);
   }
@@ -79,6 +117,7 @@ export class RunningHandler {
   end(): void {
     const listeners = this.#onEnd;
     this.contexts = this.#onEnd = this.#ordinals = undefined;
+    this.waitingChains = this.onChain = undefined;
     if (listeners !== undefined) for (const listener of listeners) listener();
   }
 
@@ -86,16 +125,18 @@ export class RunningHandler {
   startWrite(target: string): NestedWrite | undefined {
     const { contexts } = this;
     if (contexts === undefined) return undefined;
+    const step = STEP.getStore()?.handler === this ? STEP.getStore() : undefined;
     this.#ordinals ??= new Map();
-    const ordinals = this.#ordinals.get(target) ?? { next: 0, withdrawn: [] };
-    this.#ordinals.set(target, ordinals);
+    const byTarget = step?.ordinals ?? this.#ordinals;
+    const ordinals = byTarget.get(target) ?? { next: 0, withdrawn: [] };
+    byTarget.set(target, ordinals);
     const ordinal = ordinals.withdrawn.pop() ?? ordinals.next++;
     const { bodyDigest, epochFloor, keyspace, operationAgeMs, operationId, route } = contexts[0];
     const keys = contexts.map(({ key }) => key);
     const parent = [keyspace, epochFloor, keys, route, operationId, bodyDigest];
     this.writeCount++;
     return {
-      operationId: derivedId(JSON.stringify([parent, target, ordinal])),
+      operationId: derivedId(JSON.stringify([parent, step?.name, target, ordinal])),
       operationAgeMs,
       withdraw: () => {
         this.writeCount--;

@@ -54,6 +54,18 @@ test("the problem ends by itself when balancing no longer wants the range", asyn
   expect(await problems()).toEqual([]);
 });
 
+test("the problem ends once another range has been saved in that one's place", async () => {
+  let isDown = true;
+  const failedIds = new Set<string>();
+  const flush = ({ rangeId }: OwnedRange) => isDown && failedIds.add(rangeId) && fail();
+  const { app, b, problems } = await balancing(flush);
+  await app.until(() => failedIds.size === 2);
+  isDown = false;
+  await app.until(() => b.ranges().length === 1);
+  await app.pass(10_000);
+  expect(await problems()).toEqual([]);
+});
+
 test("a flush that hangs closes its range once, and no second flush starts beside it", async () => {
   const [database, flushedIds] = [latch(), [] as string[]];
   const { a, app, b, lostIds } = await balancing(({ rangeId }) => {

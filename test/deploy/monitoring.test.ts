@@ -29,7 +29,8 @@ test("the runbook has one entry for each alert, and each alert links to its own"
 
 test("the links of released alerts lead to their entries", () => {
   const former = readRepositoryFile("docs/runbook.md");
-  for (const { alert } of alertRules()) {
+  // No release has linked this alert to the former page.
+  for (const { alert } of alertRules().filter((rule) => rule.alert !== "CadastreFlushFails")) {
     expect(former).toContain(
       `### ${alert}\n\n[Open the entry.](operate/runbook.md#${alert.toLowerCase()})`,
     );

@@ -15,3 +15,17 @@ test("a lookup of a string of eight bytes finds the range that routes use", asyn
     expect(found.map((one) => one?.descriptor.rangeId)).toEqual([rangeId, rangeId]);
   }
 });
+
+test.each([
+  ["apple", /INVALID/],
+  ["user-100", /set hashKeys/],
+])("a batch of %s and a position is refused", async (text, words) => {
+  const world = new World();
+  await world.keyspace({ kind: "hash", partitions: 64 });
+  const keys = [text, Buffer.alloc(8, 1)];
+  const call = async () => world.cadastre.client.directory.lookupBatch({ keyspace: "kv", keys });
+  const failure = await call().catch(
+    (error: Error) => `${Reflect.get(error, "reason")} ${error.message}`,
+  );
+  expect(failure).toMatch(words);
+});

@@ -168,6 +168,56 @@ test("of two holders that await writes to each other's keys, one is refused", as
   expect(results).toMatchObject([{ value: true }, { value: "cycle" }]);
 });
 
+test.each([2, 3])(
+  "a cycle of %i nodes that have each read their key fails one write",
+  async (count) => {
+    const keys = ["a", "b", "c"].slice(0, count);
+    const { world } = await start(keys.join(""));
+    for (const key of keys.slice(1)) {
+      await world.split(key);
+      await world.move(key, key);
+    }
+    for (const [at, id] of keys.entries()) {
+      const store = world.store(id);
+      world.node(id).http(async (context, { method }) => {
+        const old = String((await store.get(context)) ?? "");
+        if (method === "PUT") return store.put(context, `${old}+`);
+        await world.pass(100);
+        await world.put(there(keys[(at + 1) % count]), "");
+        return store.put(context, `${old}-`);
+      });
+    }
+    const startMs = world.clock.nowMs();
+    const answers = await Promise.all(keys.map((key) => world.routes.request(key, POST)));
+    expect(world.clock.nowMs() - startMs).toBeLessThan(3_000 * (count - 1));
+    expect(answers.filter(({ status }) => status !== 200)).toHaveLength(1);
+    expect(world.warnings).toEqual([expect.stringContaining("form a cycle")]);
+    const rows = await Promise.all(keys.map(async (id) => (await world.contents(id))[id] ?? ""));
+    expect(rows.join("").split("").toSorted().join("")).toBe(
+      "+".repeat(count - 1) + "-".repeat(count - 1),
+    );
+  },
+);
+
+test("a write that a holder awaits goes before the requests that only wait", async () => {
+  const { add, claim, hold, node, read, world } = await start();
+  const [finish, order] = [await hold("n"), [] as string[]];
+  const noted = (name: string) => async (context: RequestContext) => (
+    await read(context),
+    order.push(name),
+    add(context)
+  );
+  const plain = node.run(claim("n"), noted("plain"));
+  await world.pass(100);
+  const parent = node.run(
+    claim("m"),
+    async (context) => (await read(context), await node.run(claim("n"), noted("nested"))),
+  );
+  await world.pass(100);
+  await Promise.all([finish(), plain, parent]);
+  expect(order).toEqual(["nested", "plain"]);
+});
+
 test("a waiting request ends when its caller has gone", async () => {
   const { hold, world } = await start();
   const finish = await hold("n");

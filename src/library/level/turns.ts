@@ -45,7 +45,11 @@ export class Turns {
   async take(writer: Writer, name: string, allNames: () => readonly string[]): Promise<void> {
     const party = this.#partyOf(writer);
     const names = party.names.size === 0 ? allNames() : [name];
-    if (writer.handler !== undefined) writer.handler.openCalls ??= new Set();
+    const { handler } = writer;
+    if (handler !== undefined) {
+      handler.openCalls ??= new Set();
+      handler.waitingChains = () => this.#chainsBehind(party);
+    }
     this.#join(party, names);
     await this.#wait(party, names);
   }
@@ -71,19 +75,33 @@ export class Turns {
     if (known !== undefined) return known;
     const party: Party = { writer, names: new Set(), wakers: new Set() };
     if (writer !== undefined) this.#parties.set(writer, party);
-    writer?.handler?.onEnd(() => this.#leave(party, party.names));
+    if (writer?.handler?.hasEnded === false) {
+      writer.handler.onEnd(() => this.#leave(party, party.names));
+      writer.handler.onChain = () => wake(party);
+    }
     return party;
   }
 
-  /** A nested run that its parent awaits goes ahead of that parent, and so shares its turn. */
+  #chainsBehind(holder: Party): string[] {
+    return [...this.#awaited]
+      .filter((one) => this.#holdersBefore(one, one.names).includes(holder))
+      .map((one) => handlerOf(one)?.chain ?? "");
+  }
+
+  /**
+   * A nested run that its parent awaits goes ahead of that parent, and so shares its turn. Another
+   * request that a holder awaits goes ahead of those that hold nobody up, if it has one key.
+   */
   #join(party: Party, names: readonly string[]): void {
     const isNested = handlerOf(party)?.setting.parent !== undefined;
+    const isUrgent = isAwaited(party) && names.length === 1 && party.names.size === 0;
     for (const name of names) {
       if (party.names.has(name)) continue;
       party.names.add(name);
       const line = this.#lines.get(name) ?? [];
       this.#lines.set(name, line);
-      const at = isNested ? line.findIndex((one) => isBelow(party, one) && awaits(one, party)) : -1;
+      let at = isNested ? line.findIndex((one) => isBelow(party, one) && awaits(one, party)) : -1;
+      if (at < 0 && isUrgent) at = line.findIndex((one, place) => place > 0 && isIdle(one));
       line.splice(at < 0 ? line.length : at, 0, party);
     }
   }
@@ -105,7 +123,8 @@ export class Turns {
     const handler = handlerOf(party);
     for (let waitedMs = 0; ;) {
       const holders = this.#holdersBefore(party, names);
-      if (holders.length === 0) return;
+      // After a long wait the caller may have gone, and would never learn of the write.
+      if (holders.length === 0 && (waitedMs === 0 || handler?.setting.isWanted() !== false)) return;
       // The store refuses the write of a request without a lease, so its turn protects nothing.
       const deposed = holders.find(hasLostLease);
       if (deposed !== undefined) {
@@ -117,7 +136,7 @@ export class Turns {
         this.#leave(party, names);
         throw objection;
       }
-      if (handler?.chain) this.#awaited.add(party);
+      if (isAwaited(party)) this.#awaited.add(party);
       await new Promise<void>((resolve) => {
         const resume = (): void => {
           party.wakers.delete(resume);
@@ -148,7 +167,7 @@ export class Turns {
     const key = writer?.contexts[0];
     if (writer?.handler === undefined || key === undefined) return undefined;
     if (hasLostLease(party)) return lostLease();
-    if (writer.handler.chain !== "" && this.#isInCycle(party, holders)) {
+    if (isAwaited(party) && this.#isInCycle(party, holders)) {
       const message =
         `the calls form a cycle: a handler that has read ${describeKey(key)} awaits this write ` +
         "to it; make the call before store.get, or write both keys with one node.runAll";
@@ -176,6 +195,16 @@ export class Turns {
 
 function handlerOf({ writer }: Party): RunningHandler | undefined {
   return writer?.handler;
+}
+
+/** Whether a handler that has a turn awaits the party. */
+function isAwaited(party: Party): boolean {
+  return Boolean(handlerOf(party)?.chain);
+}
+
+/** Whether the party holds nobody up, and has no nested run that shares its turn. */
+function isIdle(party: Party): boolean {
+  return !isAwaited(party) && !handlerOf(party)?.openCalls?.size;
 }
 
 function wake({ wakers }: Party): void {

@@ -5,10 +5,9 @@
 
 import type { Result } from "../../common/base/result.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { reasonRow } from "../../common/wire/errors.ts";
 import { callInChain, isInChain } from "../call-chain.ts";
 import { checkClaims, type Claim, keyToHeader } from "../claim.ts";
-import { RunningHandler } from "../running-handler.ts";
+import { isWithdrawable, RunningHandler } from "../running-handler.ts";
 import type { RunOptions } from "./request.ts";
 
 type Start<T> = (
@@ -30,9 +29,10 @@ export function asNestedRun<T>(
   const isWrite = readOnly !== true && first.operationId === undefined;
   const write = isWrite ? parent.startWrite(JSON.stringify([keys, scope])) : undefined;
   const ids = write && { operationId: write.operationId, operationAgeMs: write.operationAgeMs };
-  const run = async (callChain = first.callChain): Promise<Result<T, Refusal>> => {
+  const run = async (chainOf?: () => string): Promise<Result<T, Refusal>> => {
+    const callChain = chainOf?.() ?? first.callChain;
     const result = await start([{ ...first, ...ids, callChain }, ...others], parent);
-    if (!result.ok && reasonRow(result.error.reason).outcome !== "unknown") write?.withdraw();
+    if (!result.ok && isWithdrawable(result.error.reason)) write?.withdraw();
     return result;
   };
   return isInChain(parent) ? callInChain(parent, run) : run();

@@ -16,6 +16,7 @@ import type { Clock } from "../client/ports.ts";
 import { STILL_RUNNING } from "../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { hasSameCredentials, isSameCaller, otherCaller } from "../operation.ts";
+import type { RunningHandler } from "../running-handler.ts";
 import { isWaiting, type Line, resumeAll } from "./node-queue.ts";
 import { noReceipt } from "./repeats.ts";
 
@@ -53,6 +54,8 @@ export class HandlerOperation {
   readonly epoch: Epoch;
   readonly caller: string | undefined;
   bodyDigest: string | undefined;
+  /** Set while it runs. */
+  handler: RunningHandler | undefined;
   /** The attempts that are waiting for `outcome`. */
   readonly forOutcome: Line = [];
   /** The attempts whose client has not heard the result, until a later one delivers it. */
@@ -198,6 +201,7 @@ export class Operations {
         this.#results.set(operation, ENTRY_BYTES + name.length);
       operation.outcome = failed({ error });
     }
+    operation.handler = undefined;
     this.remove(operation);
     resumeAll(forOutcome);
     operation.onEnd?.();

@@ -8,6 +8,7 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { reasonRow } from "../../common/wire/errors.ts";
 import { localRefusal } from "../client/errors.ts";
 import { NO_RECEIPT, UNSTARTED } from "../client/routing/attempts/attempt.ts";
+import { isWithdrawable } from "../running-handler.ts";
 import { Rejection } from "./request.ts";
 
 /** RFC 9110 §9.2.2. */
@@ -46,8 +47,6 @@ export function vouchForRepeats<T>(result: Result<T, Refusal>): Result<T, Refusa
  * first attempt. That is untrue once the handler has written to another key.
  */
 export function afterNestedWrite(thrown: unknown): unknown {
-  if (!(thrown instanceof Rejection)) return thrown;
-  const { outcome, retry } = reasonRow(thrown.refusal.reason);
-  if (outcome === "unknown" || retry === "never") return thrown;
-  return new Rejection("UNCERTAIN", thrown.message);
+  const asksForRetry = thrown instanceof Rejection && isWithdrawable(thrown.refusal.reason);
+  return asksForRetry ? new Rejection("UNCERTAIN", thrown.message) : thrown;
 }

@@ -264,7 +264,7 @@ export class RequestPath {
       const delivery = new OwnerDelivery(this.#parts, request, started, options);
       const isWanted = (): boolean => started.isAwaited(host.clock.nowMs());
       const setting = { timers: host.timers, chain: claim.callChain ?? "", parent, isWanted };
-      request.handler = new RunningHandler(contexts, setting);
+      request.handler = started.handler = new RunningHandler(contexts, setting);
       started.bodyDigest = bodyDigest;
       if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
       const run = (): T | Promise<T> => handler(contexts, delivery);
@@ -276,6 +276,7 @@ export class RequestPath {
       request.finish();
       return failed(refusal);
     }
+    if (claim.callChain) known?.handler?.noteRepeat(claim.callChain);
     const operation = known ?? operations.start(request, work, keeping);
     const untilMs = request.startMs + timeoutMs;
     const caller = { untilMs, isAbandoned };

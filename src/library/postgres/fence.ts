@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { RunningHandler } from "../running-handler.ts";
 import {
   type PostgresClient,
   type PostgresPool,
@@ -81,9 +82,14 @@ export function postgresFence<Client extends PostgresClient>(
         );
       }
       if (mustBeOnly) writing.add(context);
+      // A repeat skips the work, and a conflict runs it again.
+      const name = JSON.stringify([context.key, options.scope, options.operationId]);
+      const step: typeof work = plan.isDeduplicated
+        ? (client) => RunningHandler.step(name, () => work(client))
+        : work;
       try {
         return await withRetries(pool, installation, (schema) =>
-          withConnection(pool, (client) => runTransaction(client, schema, plan, work)),
+          withConnection(pool, (client) => runTransaction(client, schema, plan, step)),
         );
       } catch (error) {
         if (mustBeOnly) writing.delete(context);

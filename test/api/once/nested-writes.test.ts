@@ -2,6 +2,7 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { Rejection, type RequestContext, type RouteError } from "../../../src/index.ts";
+import { RunningHandler } from "../../../src/library/running-handler.ts";
 import { latch } from "../../kit/virtual/time.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { fleet, send } from "../proxy/fleet.ts";
@@ -36,17 +37,54 @@ test("each write runs once, in whatever order the targets are called", async () 
     ["eve", "/a"],
   ] as const;
   await twice(async (run) => {
-    // Reads and timestamps differ from run to run.
+    // Reads may differ from run to run.
     if (run === 1) await kv.request("bob", { path: "/a" });
     for (const [key, path] of run === 0 ? writes : writes.toReversed())
-      await kv.request(key, { ...POST, path, body: String(run) });
+      await kv.request(key, { ...POST, path });
   });
   expect(
     seen.filter(({ readOnly }) => !readOnly).map(({ key, route }) => `${key} ${route}`),
   ).toEqual(writes.map(([key, path]) => `${key} POST ${path}`));
 });
 
-test("so do runs, on one key and on several", async () => {
+test("a write with another body in the second run is refused, and not taken for the first", async () => {
+  const { kv, seen, twice } = await bank();
+  const answers: unknown[] = [];
+  await twice(async (run) => {
+    const call = kv.request("bob", { ...POST, body: String(run) });
+    answers.push(
+      await call.then(
+        ({ status }) => status,
+        ({ refusal }: RouteError) => refusal.metadata["cause"],
+      ),
+    );
+  });
+  expect([answers, seen.length]).toEqual([[200, "body"], 1]);
+});
+
+test("a call that its handler has refused for good keeps its id", async () => {
+  const { kv, node, seen, world } = await bank();
+  const claim = await world.claim({ key: "stock", operationId: undefined });
+  const reserve = (isValid: boolean) =>
+    node.run(claim, async () => {
+      await kv.request("audit", POST);
+      if (!isValid) throw new Rejection("INVALID", "no such item");
+    });
+  await node.run(await world.claim(), async () => [await reserve(false), await reserve(true)]);
+  expect(seen).toHaveLength(2);
+});
+
+test("a step that the second run skips does not change the ids of later writes", async () => {
+  const { kv, seen, twice } = await bank();
+  const mail = (body: string) => kv.request("bob", { ...POST, body });
+  await twice(async (run) => {
+    if (run === 0) await RunningHandler.step("transaction", () => mail("reserved"));
+    else await mail("confirmed");
+  });
+  expect(seen).toHaveLength(2);
+});
+
+test("each run takes effect once, on one key and on several", async () => {
   const { node, twice, world } = await bank();
   const claim = await world.claim({ operationId: undefined });
   const runs: string[] = [];

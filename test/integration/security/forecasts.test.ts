@@ -71,7 +71,8 @@ function open(tls: TlsOptions, errors: string[], timeoutMs = WAIT_MS) {
 
 function joining(id: string) {
   const dataDir = path.join(cluster.dir, id);
-  return { id, address: "127.0.0.1:1", dataDir, leaveOnSignals: false, leaveTimeoutMs: 500 };
+  const stop = { leaveOnSignals: false, leaveTimeoutMs: 500 };
+  return { id, address: "127.0.0.1:1", keyspaces: "all" as const, dataDir, ...stop };
 }
 
 test("a node whose short certificates are renewed is never listed, and loses no range", async () => {

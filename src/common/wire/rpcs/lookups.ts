@@ -28,6 +28,9 @@ import {
 } from "./reads.ts";
 import { type RangeRecord, rangeRecord, type Refusal, type Route, route } from "./records.ts";
 
+/** In a hash keyspace. */
+const POSITION_BYTES = 8;
+
 export interface LookupRequest extends ShardChoice {
   readonly keyspace: string;
   readonly key: Bytes;
@@ -127,11 +130,21 @@ export const lookupBatch: Rpc<
   complete: (input) => ({
     ...input,
     keys: input.keys.map(keyToBytes),
-    hashKeys: input.hashKeys ?? (input.keys.some(isText) || undefined),
+    hashKeys: input.hashKeys ?? hashesByDefault(input.keys),
     read: input.read ?? LINEARIZABLE,
   }),
   verify: (request, answer) => unhashed(booleanOf(request.hashKeys), answer.positions),
 });
+
+/** One flag covers the whole batch, so text beside what may be a position cannot be told apart. */
+function hashesByDefault(keys: readonly Key[]): true | undefined {
+  if (!keys.some(isText)) return undefined;
+  if (!keys.some((key) => typeof key !== "string" && key.length === POSITION_BYTES)) return true;
+  // A hash keyspace refuses such text as a position, and a range keyspace takes both as keys.
+  if (keys.some((key) => isText(key) && keyToBytes(key).length !== POSITION_BYTES))
+    return undefined;
+  throw new TypeError("the batch mixes text with bytes that may be positions; set hashKeys");
+}
 
 /** Text is never a position, even if it has eight bytes. "" stands for the start of a keyspace. */
 function isText(given: Key): boolean {

@@ -42,6 +42,8 @@ interface Failure extends UnflushedRange {
 interface Kept extends Failure {
   readonly count: number;
   readonly retryAtMs: number;
+  /** Another flush has succeeded since, so the cause may be gone. It is not reported meanwhile. */
+  isOutdated?: boolean;
 }
 
 type Subject = Pick<OwnedRange, "keyspace" | "rangeId" | "span">;
@@ -95,7 +97,10 @@ export class FailedFlushes {
   }
 
   noteSaved({ rangeId }: Subject): void {
-    if (this.#kept.delete(rangeId)) this.#onChange();
+    if (this.#kept.size === 0) return;
+    this.#kept.delete(rangeId);
+    for (const kept of this.#kept.values()) kept.isOutdated = true;
+    this.#onChange();
   }
 
   /** A node that is given a range is not being drained, so a later drain begins with no losses. */
@@ -124,10 +129,8 @@ export class FailedFlushes {
       }
       return [...byKeyspace.values()];
     };
-    const all = [
-      ...summarize(this.#givenUp.values(), true),
-      ...summarize(this.#kept.values(), false),
-    ];
+    const current = [...this.#kept.values()].filter(({ isOutdated }) => isOutdated !== true);
+    const all = [...summarize(this.#givenUp.values(), true), ...summarize(current, false)];
     return all.slice(0, ITEMS_MAX);
   }
 }
