@@ -181,6 +181,7 @@ function orRejected(
   try {
     return run();
   } catch (error) {
+    if (error instanceof RangeError) return Promise.reject(error);
     return Promise.reject(mistypedField(named, input) ?? error);
   }
 }

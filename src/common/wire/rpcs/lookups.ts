@@ -143,7 +143,7 @@ function hashesByDefault(keys: readonly Key[]): true | undefined {
   // A hash keyspace refuses such text as a position, and a range keyspace takes both as keys.
   if (keys.some((key) => isText(key) && keyToBytes(key).length !== POSITION_BYTES))
     return undefined;
-  throw new TypeError("the batch mixes text with bytes that may be positions; set hashKeys");
+  throw new RangeError("the batch mixes text with bytes that may be positions; set hashKeys");
 }
 
 /** Text is never a position, even if it has eight bytes. "" stands for the start of a keyspace. */
