@@ -23,8 +23,8 @@ export interface CallTarget {
 export interface Naming {
   readonly operationId: OperationId;
   readonly isFirstTry: boolean;
-  /** Throws the call's error again. */
-  readonly onFailure: (error: unknown) => never;
+  /** Makes the call by calling `start`, and notes how it ends. */
+  readonly run: <T>(start: () => Promise<T>) => Promise<T>;
 }
 
 export class OperationIds {
@@ -52,7 +52,7 @@ export class OperationIds {
     const target = `${this.#keyspace}/${keyToHeader(key)} ${route}`;
     if (given === undefined) return this.#nested(target, parent);
     if (typeof given !== "string") {
-      return { operationId: this.#aged(given, ageMs), isFirstTry: false, onFailure: rethrow };
+      return { operationId: this.#aged(given, ageMs), isFirstTry: false, run: (start) => start() };
     }
     const nameOf = (): string => digestOf(`${given} ${target}`);
     const earlier = this.#unresolved.size === 0 ? undefined : this.#unresolved.get(nameOf());
@@ -61,13 +61,13 @@ export class OperationIds {
       if (ageOf(operationId) > 0) this.#remember(nameOf(), operationId);
       throw error;
     };
-    return { operationId, isFirstTry: false, onFailure };
+    return { operationId, isFirstTry: false, run: (start) => start().catch(onFailure) };
   }
 
   #nested(target: string, parent: RunningHandler | undefined): Naming | undefined {
     const write = parent?.startWrite(target);
     if (write === undefined) return undefined;
-    const { operationAgeMs = 0 } = write;
+    const { operationAgeMs = 0, series } = write;
     const operationId = this.#aged({ clientId: write.operationId, sequence: 0 }, operationAgeMs);
     const onFailure = (error: unknown): never => {
       // In a repeat the outcome is always unknown, so the call's own attempts decide.
@@ -76,9 +76,25 @@ export class OperationIds {
         isWithdrawable(error.reason) &&
         (error.outcome === "notApplied" || !error.attempts.some(mayHaveRun));
       if (isUnapplied) write.withdraw();
+      if (error instanceof RouteError && error.refusal.metadata["cause"] === "body")
+        series.mismatch = error;
       throw error;
     };
-    return { operationId, isFirstTry: operationAgeMs === 0, onFailure };
+    // After a mismatch the numbers are out of step, and a later write might be made a second time.
+    // So a repeat makes its writes to one target in turn.
+    const send = async <T>(start: () => Promise<T>, earlier?: Promise<unknown>): Promise<T> => {
+      if (earlier !== undefined) await earlier;
+      if (series.mismatch !== undefined) throw series.mismatch;
+      return await start().catch(onFailure);
+    };
+    const run: Naming["run"] = async (start) => {
+      if (operationAgeMs === 0) return await send(start);
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const earlier = series.latest;
+      series.latest = promise;
+      return await send(start, earlier).finally(resolve);
+    };
+    return { operationId, isFirstTry: operationAgeMs === 0, run };
   }
 
   /** Our own repeats must go on counting from the stated age. */
@@ -93,8 +109,4 @@ export class OperationIds {
     const [oldest = name] = this.#unresolved.keys();
     this.#unresolved.delete(oldest);
   }
-}
-
-function rethrow(error: unknown): never {
-  throw error;
 }

@@ -327,15 +327,13 @@ export class Routes {
       ownerTakesTurn,
       isPosition,
     };
-    const start = (): Promise<Routed<Value>> => {
-      const routed = this.#observer.request(attempt, (observed) =>
-        this.#cache.withReplica(key, observed, limits),
-      );
-      return naming === undefined ? routed : routed.catch(naming.onFailure);
-    };
-    if (parent === undefined || !isInChain(parent)) return start();
-    // The caller may reuse its bytes as soon as we return.
+    const call = (): Promise<Routed<Value>> =>
+      this.#observer.request(attempt, (observed) => this.#cache.withReplica(key, observed, limits));
+    const start = naming === undefined ? call : (): Promise<Routed<Value>> => naming.run(call);
+    if (parent === undefined) return start();
+    // The call may start later, and the caller may reuse its bytes as soon as we return.
     if (key === given) key = Buffer.from(key);
+    if (!isInChain(parent)) return start();
     return callInChain(parent, (found) => {
       chainOf = found;
       return start();

@@ -13,8 +13,19 @@ import { derivedId } from "./operation.ts";
 /** The name by which call-chain.ts finds a handler in a stack trace. */
 export const HANDLER_FRAME = "cadastreHandler";
 
-/** By target: the next write's number, and the numbers that failed writes have given back. */
-type Ordinals = Map<string, { next: number; readonly withdrawn: number[] }>;
+/** A handler's writes to one target. */
+export interface Series {
+  next: number;
+  /** The numbers that failed writes have given back. */
+  readonly withdrawn: number[];
+  /** In a repeat: resolves when the latest write has ended. */
+  latest?: Promise<unknown>;
+  /** The error of a write whose number had another body in an earlier run. */
+  mismatch?: Error;
+}
+
+/** By target. */
+type Ordinals = Map<string, Series>;
 
 /** A part of a handler that another run may skip, or that one run may begin again. */
 interface Step {
@@ -31,6 +42,7 @@ export interface NestedWrite {
   readonly operationId: string;
   /** The age of the handler's own operation. undefined: that is no repeat. */
   readonly operationAgeMs: number | undefined;
+  readonly series: Series;
   /** Call it if the write has certainly not run. The handler's next try then gets the same id. */
   withdraw(): void;
 }
@@ -138,6 +150,7 @@ export class RunningHandler {
     return {
       operationId: derivedId(JSON.stringify([parent, step?.name, target, ordinal])),
       operationAgeMs,
+      series: ordinals,
       withdraw: () => {
         this.writeCount--;
         ordinals.withdrawn.push(ordinal);

@@ -62,6 +62,22 @@ test("a write with another body in the second run is refused, and not taken for 
   expect([answers, seen.length]).toEqual([[200, "body"], 1]);
 });
 
+test("a repeat that starts its writes in another order makes none of them twice", async () => {
+  const { kv, node, seen, world } = await bank();
+  const fan = (bodies: string[]) => async () => {
+    const calls = await Promise.allSettled(
+      bodies.map((body) => kv.request("log", { method: "PUT", body })),
+    );
+    throw new Rejection("UNCERTAIN", calls.map(({ status }) => status).join());
+  };
+  await node.run(await world.claim(), fan(["A"]));
+  const repeat = await world.claim({ operationAgeMs: 500 });
+  expect(await node.run(repeat, fan(["B", "A"]), { repeatable: true })).toMatchObject({
+    error: { message: "rejected,rejected" },
+  });
+  expect(seen).toHaveLength(1);
+});
+
 test("a call that its handler has refused for good keeps its id", async () => {
   const { kv, node, seen, world } = await bank();
   const claim = await world.claim({ key: "stock", operationId: undefined });
