@@ -124,6 +124,8 @@ export class LevelStore extends LevelMover {
   readonly #turns = new Turns();
   /** The last write to each row that is queued or being synced. */
   readonly #writing = new Map<string, Promise<void>>();
+  /** Writes are listed only once a read has taken a turn. This stands for those before it. */
+  #unlisted: Promise<void> | undefined;
 
   constructor(
     database: Database,
@@ -148,8 +150,9 @@ export class LevelStore extends LevelMover {
     const name = nameOf(context);
     const writer = WRITERS.get(context.fenceToken);
     if (writer?.handler?.hasEnded === false) {
+      this.#unlisted ??= this.#commits.flush().catch(() => {});
       await this.#turns.take(writer, name, () => writer.contexts.map(nameOf));
-      await this.#writing.get(name)?.catch(() => {});
+      await (this.#writing.get(name)?.catch(() => {}) ?? this.#unlisted);
       // A write that has failed may still turn up when the database reopens.
       await this.#database.recover();
     }
@@ -291,6 +294,7 @@ export class LevelStore extends LevelMover {
   }
 
   #submit(write: Write, job: Job): Promise<void> {
+    if (this.#unlisted === undefined) return this.#commit(write, job);
     const { names } = job;
     const queue = (): Promise<void> => {
       const written = this.#commit(write, job);

@@ -48,7 +48,7 @@ export class Turns {
     const { handler } = writer;
     if (handler !== undefined) {
       handler.openCalls ??= new Set();
-      handler.waitingChains = () => this.#chainsBehind(party);
+      handler.waitingChains = this.#chainsBehind.bind(this, party);
     }
     this.#join(party, names);
     await this.#wait(party, names);
@@ -77,7 +77,7 @@ export class Turns {
     if (writer !== undefined) this.#parties.set(writer, party);
     if (writer?.handler?.hasEnded === false) {
       writer.handler.onEnd(() => this.#leave(party, party.names));
-      writer.handler.onChain = () => wake(party);
+      writer.handler.onChain = wake.bind(undefined, party);
     }
     return party;
   }

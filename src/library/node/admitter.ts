@@ -26,6 +26,8 @@ const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
 const SHORT_KEY_BYTES = 64;
 const WATCHED = Symbol("watched");
+/** A function, so that logging a context does not print the request behind it. */
+type Watched = { [WATCHED]?: () => AbortSignal };
 /**
  * An own property, so that spreading a context copies it. All contexts share the two functions,
  * because V8 turns an object with accessors of its own into a slow dictionary.
@@ -33,10 +35,8 @@ const WATCHED = Symbol("watched");
 const WATCHED_SIGNAL: PropertyDescriptor = {
   configurable: true,
   enumerable: true,
-  get(this: { [WATCHED]: { request: RunningRequest; signal: AbortSignal } }) {
-    const { request, signal } = this[WATCHED];
-    request.isWatching = true;
-    return signal;
+  get(this: Required<Watched>) {
+    return this[WATCHED]();
   },
   set(own: unknown) {
     overwrite(this, "signal", own);
@@ -271,7 +271,13 @@ export function contextOf(
   // A result may expire while a slow handler is on its way to the store, so the age keeps counting.
   if (ageMs) Object.defineProperty(context, "operationAgeMs", { enumerable: true, get: ageMs });
   if (request === undefined) return Object.assign(context, { signal });
-  Object.defineProperty(context, WATCHED, { value: { request, signal } });
+  // V8 allocates a function that is assigned straight to a property in the old generation, where
+  // it would keep the whole request alive.
+  const watch = (): AbortSignal => {
+    request.isWatching = true;
+    return signal;
+  };
+  (context as Watched)[WATCHED] = watch;
   return Object.defineProperty(context, "signal", WATCHED_SIGNAL) as RequestContext;
 }
 

@@ -33,19 +33,21 @@ async function undiciProxy() {
   return (request, response) => {
     const { method, url: path, rawHeaders: headers } = request;
     const body = "content-length" in request.headers ? request : null;
-    let resume;
     pool.dispatch(
       { method, path, headers, body },
       {
-        onConnect() {},
-        onHeaders(status, fields, resumeBody) {
-          resume = resumeBody;
-          const texts = fields.map((field) => field.toString("latin1"));
+        onRequestStart() {},
+        onResponseStart({ rawHeaders }, status) {
+          const texts = rawHeaders.map((field) => field.toString("latin1"));
           response.writeHead(status, texts);
         },
-        onData: (chunk) => response.write(chunk) || !response.once("drain", resume),
-        onComplete: () => response.end(),
-        onError: () => response.destroy(),
+        onResponseData(controller, chunk) {
+          if (response.write(chunk)) return;
+          controller.pause();
+          response.once("drain", () => controller.resume());
+        },
+        onResponseEnd: () => response.end(),
+        onResponseError: () => response.destroy(),
       },
     );
   };

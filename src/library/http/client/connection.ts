@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import type { Duplex, Readable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { defer } from "../../client/grpc/event-loop.ts";
+import type { ResponseHead } from "./response-head.ts";
 import type { Dial, Endpoint, OutgoingRequest } from "./types.ts";
 import { type Dispatch, type DispatchHandler, newClient, type OnConnected } from "./undici.ts";
 
@@ -73,8 +74,8 @@ export class Connection implements DispatchHandler {
     this.user?.onConnect();
   }
 
-  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): void {
-    this.user?.onHeaders(status, fields, resume, statusText);
+  onHeaders(head: ResponseHead, resume: () => void): void {
+    this.user?.onHeaders(head, resume);
   }
 
   onData(chunk: Buffer): boolean {

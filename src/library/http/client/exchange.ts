@@ -13,7 +13,7 @@ import { defer } from "../../client/grpc/event-loop.ts";
 import { type Connection, type ConnectionUser, hangUp } from "./connection.ts";
 import { keepEarlyResponse } from "./early-response.ts";
 import type { Pool } from "./pool.ts";
-import { fieldsToTexts, type ResponseHead, toResponseHead } from "./response-head.ts";
+import { fieldsToTexts, type ResponseHead } from "./response-head.ts";
 import { canRunUndici, nativeClientRequest } from "./surroundings.ts";
 import type { Endpoint, ExchangeHandler, OutgoingRequest } from "./types.ts";
 import { BODY_METHODS } from "./undici.ts";
@@ -99,8 +99,8 @@ export class HttpExchange implements ConnectionUser {
     this.#handler.onSending(sink);
   }
 
-  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): void {
-    const head = toResponseHead(status, statusText, fields);
+  onHeaders(head: ResponseHead, resume: () => void): void {
+    const status = head.statusCode;
     if (status < 200) return this.#handler.onInterim?.(head);
     this.#restBytes = Number(head.headers["content-length"]);
     this.#onResponse(head, resume);

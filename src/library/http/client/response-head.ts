@@ -23,12 +23,45 @@ const NOT_ASCII = /[^\t -~]/;
 const [TAB, SPACE] = [0x09, 0x20];
 
 /** Takes what undici reports, which has read the status text as UTF-8. */
-export function toResponseHead(
-  statusCode: number,
-  statusText: string,
-  fields: readonly Buffer[],
-): ResponseHead {
-  const rawHeaders = fieldsToTexts(fields);
+export class UndiciHead implements ResponseHead {
+  readonly statusCode: number;
+  readonly statusMessage: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly #fields: readonly Buffer[];
+  #rawHeaders: readonly string[] | undefined;
+
+  constructor(
+    statusCode: number,
+    statusText: string,
+    fields: readonly Buffer[],
+    parsed: IncomingHttpHeaders,
+  ) {
+    this.statusCode = statusCode;
+    this.statusMessage = NOT_ASCII.test(statusText)
+      ? Buffer.from(statusText).toString("latin1")
+      : statusText;
+    this.#fields = fields;
+    this.headers = isAsInNode(parsed) ? parsed : toHeaders(this.rawHeaders);
+  }
+
+  /** Only a proxy needs them. */
+  get rawHeaders(): readonly string[] {
+    return (this.#rawHeaders ??= fieldsToTexts(this.#fields));
+  }
+}
+
+/** undici differs from Node in repeated headers, in cookies, and in white space after a value. */
+function isAsInNode(parsed: IncomingHttpHeaders): boolean {
+  for (const name in parsed) {
+    const value = parsed[name];
+    if (typeof value !== "string" || name === "set-cookie") return false;
+    const last = value.charCodeAt(value.length - 1);
+    if (last === SPACE || last === TAB) return false;
+  }
+  return true;
+}
+
+function toHeaders(rawHeaders: readonly string[]): IncomingHttpHeaders {
   const headers: IncomingHttpHeaders = {};
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const name = (rawHeaders[at] as string).toLowerCase();
@@ -39,10 +72,7 @@ export function toResponseHead(
     else if (!SINGLE_VALUED.has(name))
       headers[name] = earlier + (name === "cookie" ? "; " : ", ") + value;
   }
-  const statusMessage = NOT_ASCII.test(statusText)
-    ? Buffer.from(statusText).toString("latin1")
-    : statusText;
-  return { statusCode, statusMessage, headers, rawHeaders };
+  return headers;
 }
 
 /** Decodes names and values, without the white space that may follow a value. */

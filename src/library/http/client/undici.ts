@@ -8,6 +8,7 @@ import { maxHeaderSize as processHeaderBytes } from "node:http";
 import { createRequire } from "node:module";
 import type { Duplex, Readable } from "node:stream";
 import type { Client, Dispatcher } from "undici";
+import { type ResponseHead, UndiciHead } from "./response-head.ts";
 import type { OutgoingRequest } from "./types.ts";
 
 export const RESPONSE_HEADER_BYTES_MAX: number = Math.max(64 * 1024, processHeaderBytes);
@@ -32,7 +33,7 @@ type Created = { request: { headers: string[] } };
 /** Gets a response with its headers unparsed. `onData` pauses it by returning false. */
 export interface DispatchHandler {
   onConnect(): void;
-  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): void;
+  onHeaders(head: ResponseHead, resume: () => void): void;
   onData(chunk: Buffer): boolean;
   onComplete(trailers: unknown): void;
   onError(error: Error): void;
@@ -88,9 +89,11 @@ export function newClient(
 function toUndiciHandler(receiver: DispatchHandler): Dispatcher.DispatchHandler {
   return {
     onRequestStart: () => receiver.onConnect(),
-    onResponseStart: (controller, status, _headers, statusText = "") => {
+    onResponseStart: (controller, status, headers, statusText = "") => {
       const fields = controller.rawHeaders as Buffer[];
-      receiver.onHeaders(status, fields, () => controller.resume(), statusText);
+      receiver.onHeaders(new UndiciHead(status, statusText, fields, headers), () =>
+        controller.resume(),
+      );
     },
     onResponseData: (controller, chunk) => {
       if (!receiver.onData(chunk)) controller.pause();

@@ -67,7 +67,7 @@ export function startHandler(call: Call, admitted: RunningRequest, timers: Timer
   if (isReadMethod(call.method) && body === undefined) return handler;
   let sha256 = isBound && body !== undefined ? createHash("sha256") : undefined;
   const emit = request.emit.bind(request) as (name: string, ...args: unknown[]) => boolean;
-  request.emit = (name: string, ...args: unknown[]): boolean => {
+  const passOn = (name: string, ...args: unknown[]): boolean => {
     if (name === "data") sha256?.update(args[0] as Buffer | string);
     if (name === "end" && sha256 !== undefined) {
       Object.assign(context, { bodyDigest: digestOfParts(sha256) });
@@ -75,5 +75,6 @@ export function startHandler(call: Call, admitted: RunningRequest, timers: Timer
     }
     return handler.enter(() => emit(name, ...args));
   };
+  request.emit = passOn;
   return handler;
 }
