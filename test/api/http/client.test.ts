@@ -46,15 +46,29 @@ async function setUp(answer: string | ((socket: Socket, text: string) => unknown
   return { accepted, address, ask, dialled, pool, received, start };
 }
 
-test("a response's headers are those that node:http gives", async () => {
-  const lines = ["X: 1", "x: 2 \t", "ETag: a", "etag: b", "Cookie: a", "cookie: b", "Empty:"];
-  const more = ["Set-Cookie: a", "set-cookie: b", "constructor: \xe9", "content-length: 0"];
+test.each([
+  [
+    "X: 1",
+    "x: 2 \t",
+    "ETag: a",
+    "etag: b",
+    "Cookie: a",
+    "cookie: b",
+    "Set-Cookie: a",
+    "set-cookie: b",
+  ],
+  ["X: 1"],
+  ["X: 1 \t"],
+  ["Set-Cookie: a"],
+])("a response's headers are those that node:http gives, with %s and so on", async (...lines) => {
+  const more = ["Empty:", "constructor: \xe9", "content-length: 0"];
   const status = Buffer.from("HTTP/1.1 200 Très bien").toString("latin1");
   const { address, ask } = await setUp([status, ...lines, ...more, "", ""].join("\r\n"));
   const request = get(`http://${address}`, { agent: false });
   const [expected] = (await once(request, "response")) as [IncomingMessage];
-  const { headers, rawHeaders, statusCode, statusMessage } = expected;
-  expect((await ask()).head).toEqual({ headers, rawHeaders, statusCode, statusMessage });
+  const { head } = await ask();
+  for (const part of ["headers", "rawHeaders", "statusCode", "statusMessage"] as const)
+    expect(head?.[part]).toEqual(expected[part]);
 });
 
 test.each<[string, Sending, string]>([
