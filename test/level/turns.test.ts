@@ -194,9 +194,13 @@ test.each([2, 3])(
     // Each attempt of the failed request reports its error.
     expect([...new Set(world.warnings)]).toEqual([expect.stringContaining("form a cycle")]);
     const rows = await Promise.all(keys.map(async (id) => (await world.contents(id))[id] ?? ""));
-    expect(rows.join("").split("").toSorted().join("")).toBe(
-      "+".repeat(count - 1) + "-".repeat(count - 1),
-    );
+    expect(
+      rows
+        .join("")
+        .split("")
+        .toSorted((a, b) => a.charCodeAt(0) - b.charCodeAt(0))
+        .join(""),
+    ).toBe("+".repeat(count - 1) + "-".repeat(count - 1));
   },
 );
 
