@@ -32,6 +32,9 @@ import type { WorkFunction } from "./work/runs.ts";
 import type { Worker } from "./work/worker.ts";
 import type { WorkOptions } from "./work/work-options.ts";
 
+/** `join` needs to know only whether there are several, and names so many in its error. */
+const ENSURED_MAX = 20;
+
 export interface HandleHost extends Host {
   /** In virtual time it must not wait for the disk, as `import()` does. */
   loadOwners(): Promise<Owners>;
@@ -69,7 +72,7 @@ export class Cadastre {
     warnOfKeyspaceOptions(options, this.#host.log);
     this.#checkOpen();
     // A call that is still under way counts too, so that timing cannot decide what `join` serves.
-    this.#ensured.add(name);
+    if (this.#ensured.size < ENSURED_MAX) this.#ensured.add(name);
     const { timers } = this.#host;
     return this.#waiting(options, (signal) =>
       untilAvailable(() => ensureKeyspace(this.#host, name, options, signal), {

@@ -31,7 +31,7 @@ export interface Host {
   readonly sharesPorts?: boolean | undefined;
   /** The running nodes of this process, on all its connections. They may share an address. */
   readonly localNodes?: Set<{ readonly nodeId: string }> | undefined;
-  /** The keyspaces that the application has ensured through this connection. */
+  /** The first keyspaces that the application has ensured through this connection. */
   readonly ensured?: ReadonlySet<string> | undefined;
   /** Aborts when the connection begins to close. */
   readonly closing?: AbortSignal | undefined;

@@ -87,9 +87,12 @@ export async function measureHeap(isWhole: (holder: string) => boolean): Promise
       held[to] = holder;
       if (!isNaming || (kind !== "property" && kind !== "context")) continue;
       const field = strings[edges[at + 1] as number] as string;
-      held[to] = isInstance
-        ? holderOf(`${name}.${field}`, 0)
-        : holderOf(`${holder.name}.${field}`, holder.depth + 1);
+      // A module's variables belong to the process, whichever object of Node's loader has it.
+      if (name.startsWith("ModuleJob")) held[to] = holderOf("process", 0);
+      else
+        held[to] = isInstance
+          ? holderOf(`${name}.${field}`, 0)
+          : holderOf(`${holder.name}.${field}`, holder.depth + 1);
     }
   }
   return new Map([...holders].map(([name, { size }]) => [name, size]));

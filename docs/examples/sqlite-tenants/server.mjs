@@ -93,9 +93,12 @@ async function addNote(tenant, epoch, { body, cadastre: { operationId } }, respo
   if (body === undefined || body.includes("\0")) return response.status(400).send("send text\n");
   // The operation id is unique in the table, so a repeated request adds no second note.
   const insert = "INSERT OR IGNORE INTO notes (operation, text) VALUES (?, ?)";
-  await tenant.write(epoch, insert, [operationId, body]);
   const select = "SELECT text FROM notes WHERE operation = ?";
-  const [{ text }] = await tenant.read(epoch, select, [operationId]);
+  // Both are queued at once, so the tenant is not dropped between them.
+  const [, [{ text }]] = await Promise.all([
+    tenant.write(epoch, insert, [operationId, body]),
+    tenant.read(epoch, select, [operationId]),
+  ]);
   if (text !== body) return response.status(409).send("this operation id has another note\n");
   response.sendStatus(201);
 }

@@ -199,7 +199,7 @@ test("a Node that is too old is refused by the binary before anything else", asy
   const faked = path.join(folder, "fake-node.cjs");
   writeFileSync(faked, 'Object.defineProperty(process.versions, "node", { value: "18.19.0" });');
   const server = serve({ env: { NODE_OPTIONS: `--require "${faked}"` } });
-  await refused(server, 1, /Node 18\.19\.0 is too old.*nvm install 20/);
+  await refused(server, 1, /Node 18\.19\.0 is too old.*nvm install 26/);
 });
 
 test("a server has at least 16 threads in its pool, whatever its caller's environment", async () => {

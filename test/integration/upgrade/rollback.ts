@@ -28,9 +28,7 @@ const STEP_MS = 300_000;
 export async function testRollback(release: Release): Promise<void> {
   const released = await releasedBuild(release);
   const oldVersion = CLUSTER_VERSIONS[release];
-  /** A server that is held at its own highest version holds nothing back. */
-  const heldBy = (ids: string): string =>
-    oldVersion < SUPPORTED_VERSION ? ` (held by maxClusterVersion on server ${ids})` : "\n";
+  const heldBy = (ids: string): string => ` (held by maxClusterVersion on server ${ids})`;
   let binary = released.binary;
   let hold = "";
   const cluster = await RealCluster.prepare(3, CONFIG, {
