@@ -1,6 +1,7 @@
 // Damaged tokens, identities and credential files are refused with a reason. They never crash the
 // reader, never grant more than the undamaged one, and are never quoted.
 import * as jose from "jose";
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
@@ -178,6 +179,19 @@ test.each(["ca", "cert", "key"] as const)(
     });
     await fc.assert(check, { ...RUNS, numRuns: 150 });
     expect(refused).toBeGreaterThan(75);
+  },
+);
+
+// Before 26, Node reports such a certificate as one without names.
+test.runIf(parseInt(process.versions.node) >= 26)(
+  "a certificate whose names cannot be read is refused as damaged",
+  async () => {
+    const paths = await pki.issue("peer/1");
+    const der = Buffer.from(new X509Certificate(readFileSync(paths.cert)).raw);
+    // The tag of the name that follows the identity.
+    der[der.indexOf("peer/1") + "peer/1".length] = 0xf2;
+    pki.write(new X509Certificate(der).toString(), paths.cert);
+    expect(() => new TlsFiles(paths)).toThrow(TlsError);
   },
 );
 

@@ -150,7 +150,8 @@ export class TlsFiles {
     if (certificate?.checkPrivateKey(keyIn(key ?? "", keyPath)) === false) {
       throw new TlsError(`${keyPath} is not the key of ${certPath}; give a matching pair`);
     }
-    const identity = identityInNames(certificate?.subjectAltName);
+    const names = parsed(() => certificate?.subjectAltName, `${certPath} is damaged`);
+    const identity = identityInNames(names);
     if (!identity.ok) throw new TlsError(`${certPath} has a bad identity: ${identity.error}`);
     const ca = authorities.map(String);
     const options = {
