@@ -9,6 +9,7 @@
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
  *   7  lineages, witnesses of lost state, gaps in a restore, tagged keyspaces, Heartbeat's moves
+ *   8  store positions, the id of a generation, pending in-sync minimums, returning a moved range
  */
 
 export const FIRST_VERSION = 1;
@@ -26,8 +27,9 @@ export const LINEAGE_VERSION = 7;
 export const LATE_NODES_VERSION = 7;
 export const KEYSPACE_FIELDS_VERSION = 7;
 export const OWN_TOOL_VERSION = 7;
-/** The highest that this program supports. It is released, so anything new needs the next one. */
-export const SUPPORTED_VERSION: number = LINEAGE_VERSION;
+export const DURABILITY_VERSION = 8;
+/** The highest that this program supports. It is not released yet, so it may still grow. */
+export const SUPPORTED_VERSION: number = DURABILITY_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;
