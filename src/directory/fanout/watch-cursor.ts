@@ -6,7 +6,7 @@
 
 import { assert, defined } from "../../common/base/assert.ts";
 import type { Revision } from "../../common/base/brands.ts";
-import type { EventCause, RecordChange, ShardEvent } from "../machine/shard/events.ts";
+import type { EventCause, RecordChange } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import {
@@ -209,17 +209,18 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     const { everyRevision, history, filter, frameBytesMax } = this.#options;
     const revisions: ChangedRevision<R>[] = [];
     let room = frameBytesMax;
-    for (const { revision, events } of this.#entriesAfter(position)) {
+    for (const entry of this.#entriesAfter(position)) {
+      const { revision } = entry;
       if (revision > horizon && (revisions[0]?.revision ?? Infinity) <= horizon) break;
       const changes: CausedChange<R>[] = [];
-      for (const change of matchingChanges(filter, events)) {
+      for (const change of matchingChanges(filter, entry)) {
         room -= changeBytes(change);
         if (room < 0) break;
         changes.push(change);
       }
       if (room < 0) {
         // A revision that does not fit goes in a frame of its own, cut if it must be.
-        if (revisions.length === 0) return this.#nextOfCut(cutOf(revision, filter, events));
+        if (revisions.length === 0) return this.#nextOfCut(cutOf(filter, entry));
         if (!everyRevision) return this.#coalesce(position, revisions);
         break;
       }
@@ -245,12 +246,12 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     let looks = 0;
     let count = 0;
     let end = position;
-    for (const { changeCount, revision, events } of history.after(position)) {
+    for (const entry of history.after(position)) {
       // A few that change all the time would never fill a frame.
-      looks += 1 + changeCount;
+      looks += 1 + entry.changeCount;
       if (count > revisions.length && looks > LOOKS_MAX) break;
       const changes: CausedChange<R>[] = [];
-      for (const change of matchingChanges(filter, events)) {
+      for (const change of matchingChanges(filter, entry)) {
         const before = byRange.get(rangeIdOf(change));
         room -= changeBytes(change) - (before === undefined ? 0 : changeBytes(before));
         if (room < 0) break;
@@ -262,7 +263,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
         const first = byRange.get(rangeIdOf(change));
         byRange.set(rangeIdOf(change), first ? { ...change, before: first.before } : change);
       }
-      end = revision;
+      end = entry.revision;
       count++;
     }
     const changes = [...byRange.values()].filter((one) => one.before ?? one.after);
@@ -315,7 +316,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
  */
 function* matchingChanges<R extends Watched>(
   filter: WatchFilter,
-  events: readonly ShardEvent<R>[],
+  { events, revision }: RevisionEvents<R>,
 ): Generator<CausedChange<R>, undefined> {
   const followed = new Set<string | undefined>();
   // Successors are granted their ranges right after the event that has vacated them.
@@ -334,7 +335,7 @@ function* matchingChanges<R extends Watched>(
       const { after, before } = change;
       // An owner is spared three of the four records that taking a range over would send it.
       const isOwner = filter.ownerIncarnation !== undefined;
-      if (isOwner && cause === "accepted" && isSameDescriptor(change)) continue;
+      if (isOwner && cause === "accepted" && keepsDescriptor(after, revision)) continue;
       const isGained = isOwner && before && after && !matchesRecord(filter, before);
       if (isGained && isAfterRelease && before.successor !== undefined)
         yield { before: undefined, after, cause, releasedEpoch: before.epoch };
@@ -343,11 +344,12 @@ function* matchingChanges<R extends Watched>(
   }
 }
 
-function isSameDescriptor({ after, before }: RecordChange<Watched>): boolean {
-  return (
-    after?.descriptorRevision !== undefined &&
-    after.descriptorRevision === before?.descriptorRevision
-  );
+/**
+ * Whether the entry has left the descriptor alone so far. Equal revisions before and after a change
+ * would not show that: an entry can change a descriptor twice, and stamps it alike both times.
+ */
+function keepsDescriptor(after: Watched | undefined, revision: Revision): boolean {
+  return after?.descriptorRevision !== undefined && after.descriptorRevision < revision;
 }
 
 function rangeIdOf({ after, before }: RecordChange<Watched>): string | undefined {
@@ -377,13 +379,9 @@ interface CutRevision<R> {
   at: number;
 }
 
-function cutOf<R extends Watched>(
-  revision: Revision,
-  filter: WatchFilter,
-  events: readonly ShardEvent<R>[],
-): CutRevision<R> {
-  const rest = matchingChanges(filter, events);
-  return { revision, next: rest.next().value, rest, at: 0 };
+function cutOf<R extends Watched>(filter: WatchFilter, entry: RevisionEvents<R>): CutRevision<R> {
+  const rest = matchingChanges(filter, entry);
+  return { revision: entry.revision, next: rest.next().value, rest, at: 0 };
 }
 
 interface PendingSnapshot<R> extends Snapshot<R> {

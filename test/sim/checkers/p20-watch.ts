@@ -80,7 +80,7 @@ export class WatchChecker {
     const { revisions } = this.#oracle.versions;
     const seen = revisions[this.#oracle.versions.firstAfter(revision - 1)];
     const changes = seen?.revision === revision ? seen.changes : [];
-    const expected = this.#stepInScope(changes);
+    const expected = this.#stepInScope(changes, revision);
     must(expected.length > 0, 20, `${revision} is told, and changed nothing in scope`);
     const isSame = hashOf(expected) === hashOf(told.map(toRecorded));
     must(isSame, 20, `what is told of ${revision} is not what it changed`);
@@ -97,7 +97,7 @@ export class WatchChecker {
     for (let at = versions.firstAfter(after); ; at++) {
       const seen = versions.revisions[at];
       if (seen === undefined || seen.revision > revision) break;
-      for (const change of this.#stepInScope(seen.changes)) {
+      for (const change of this.#stepInScope(seen.changes, seen.revision)) {
         const rangeId = (change.after ?? change.before)?.descriptor.rangeId;
         const first = expected.get(rangeId);
         expected.set(rangeId, first === undefined ? change : { ...change, before: first.before });
@@ -110,13 +110,13 @@ export class WatchChecker {
   }
 
   /** What an entry did in scope; what else it did to the same ranges belongs to it. */
-  #stepInScope(changes: readonly RangeChangeSeen[]): RangeChange[] {
+  #stepInScope(changes: readonly RangeChangeSeen[], revision: number): RangeChange[] {
     const followed = new Set<string | undefined>();
     return changes.flatMap((change) => {
       const rangeId = (change.after ?? change.before)?.rangeId;
       if (!followed.has(rangeId) && !this.#isInScope(change)) return [];
       followed.add(rangeId);
-      if (this.#isSpared(change)) return [];
+      if (this.#isSpared(change, revision)) return [];
       const { after, before, keyspaceId } = change;
       const isGained =
         this.#scope.ownerIncarnation !== undefined &&
@@ -128,8 +128,8 @@ export class WatchChecker {
   }
 
   /** The watch of one incarnation is not told of an Accept that leaves the descriptor as it was. */
-  #isSpared({ after, before, cause }: RangeChangeSeen): boolean {
-    const isSame = after?.descriptorRevision === before?.descriptorRevision;
+  #isSpared({ after, cause }: RangeChangeSeen, revision: number): boolean {
+    const isSame = after?.descriptorRevision !== revision;
     return this.#scope.ownerIncarnation !== undefined && cause === "accepted" && isSame;
   }
 
@@ -141,7 +141,7 @@ export class WatchChecker {
       const seen = versions.revisions[at];
       if (seen === undefined || seen.revision > revision) return;
       const isMissed = seen.changes.some(
-        (change) => this.#isInScope(change) && !this.#isSpared(change),
+        (change) => this.#isInScope(change) && !this.#isSpared(change, seen.revision),
       );
       must(!isMissed, 20, `the watch has missed what changed at ${seen.revision}`);
     }

@@ -94,7 +94,7 @@ function noteInterrupted({ heard }: Knowledge): void {
 }
 
 /** Each as it is in the end: one entry may take a range and grant it, under one revision. */
-function changedRanges(frame: WatchFrame): readonly RangeRecord[] {
+export function changedRanges(frame: WatchFrame): readonly RangeRecord[] {
   if (frame.kind !== "changes") return [];
   const last = new Map<string, RangeRecord>();
   for (const { after, before } of frame.revisions.flatMap(({ changes }) => changes)) {

@@ -113,11 +113,14 @@ export class RangeTable {
   }
 
   #matches({ descriptor, intendedNodeId, successor }: RangeRecord): boolean {
-    const { keyspace, nodeId, span } = this.#filter;
+    const { keyspace, nodeId, ownerIncarnation, span } = this.#filter;
     if (keyspace !== undefined && descriptor.keyspace !== keyspace) return false;
     if (span !== undefined && !spansOverlap(span, descriptor.span)) return false;
     if (nodeId === undefined) return true;
-    return [descriptor.owner?.nodeId, successor?.nodeId, intendedNodeId].includes(nodeId);
+    const { owner } = descriptor;
+    // On the wire, an incarnation of 0 stands for none.
+    if (ownerIncarnation) return owner?.nodeId === nodeId && owner.incarnation === ownerIncarnation;
+    return [owner?.nodeId, successor?.nodeId, intendedNodeId].includes(nodeId);
   }
 }
 

@@ -335,8 +335,8 @@ async function startWatch<R extends Watched>(
   return ok({ feed, fingerprint, cursor, watcher, filter, ...asked, ...told });
 }
 
-function toWatchFrame<R extends Watched>(
-  feed: Feed<R>,
+export function toWatchFrame<R extends Watched>(
+  feed: Pick<Feed<R>, "header" | "toRangeRecord">,
   fingerprint: number,
   frame: Exclude<CursorFrame<R>, { readonly kind: "compacted" }>,
 ): api.WatchFrame {
