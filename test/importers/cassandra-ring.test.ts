@@ -81,7 +81,7 @@ test("described ranges with holes are refused, and each hole of the ring is name
   expect(isImportable(map)).toBe(false);
   expect(map.ranges).toHaveLength(6);
   expect(map.owners).toHaveLength(4);
-  expect(kindsOf(map, "error")).toEqual(["gap"]);
+  expect(kindsOf(map, "error").toSorted()).toEqual(["gap", "severalDatacenters"]);
   const gaps = findingsOf(map, "gap").map((finding) => finding.message);
   expect(gaps).toHaveLength(6);
   expect(gaps[0]).toBe("nothing covers tokens -7999 to -500, between lines 2 and 3");
@@ -111,26 +111,27 @@ test("ten keys have the owners that Cassandra named, nodes told apart by their p
   }
 });
 
-test("the tables of several datacenters are one ring, and joining nodes own nothing", () => {
+test("a ring of several datacenters is refused, as a table or described", () => {
   const map = importFixture("invented-ring-2dc-ports.txt");
+  expect(isImportable(map)).toBe(false);
+  expect(kindsOf(map, "error")).toEqual(["severalDatacenters"]);
+  expect(findingsOf(map, "severalDatacenters")[0]?.message).toMatch(/north, south.*--datacenter/);
+  const details = (second: string): string =>
+    "TokenRange(start_token:7, end_token:7, endpoints:[a, b], endpoint_details:[" +
+    `EndpointDetails(host:a, datacenter:east), EndpointDetails(host:b, datacenter:${second})])\n`;
+  expect(isImportable(importMap(RING, details("east")))).toBe(true);
+  for (const options of [{}, { datacenter: "east" }]) {
+    const described = importMap(RING, details("west"), options);
+    expect(isImportable(described)).toBe(false);
+    expect(described.findings[0]?.message).toContain("`nodetool ring`");
+  }
+});
+
+test("joining nodes own nothing", () => {
+  const map = importMap(RING, fixture("invented-ring-2dc-ports.txt"), { datacenter: "south" });
   expect(isImportable(map)).toBe(true);
-  expect(boundaryTokens(map)).toEqual([
-    -6000000000000000000n,
-    -4000000000000000006n,
-    -2000000000000000002n,
-    2000000000000000004n,
-    6000000000000000002n,
-  ]);
-  expect(map.ranges.map((range) => range.owner?.slice(-4))).toEqual([
-    "7101",
-    "7201",
-    "7102",
-    "7102",
-    "7101",
-    "7201",
-  ]);
-  expect(map.sourceRanges).toBe(6);
-  expect(kindsOf(map, "warning")).toEqual(["severalDatacenters", "joiningOwner"]);
+  expect(boundaryTokens(map)).toEqual([-4000000000000000006n]);
+  expect(map.owners.map(({ name }) => name)).toEqual(["127.0.0.1:7201"]);
   expect(findingsOf(map, "joiningOwner")[0]?.message).toBe(
     "line 16: 127.0.0.1:7202 is joining and owns nothing yet",
   );

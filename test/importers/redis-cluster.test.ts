@@ -31,9 +31,7 @@ const MODES = [
   ),
   "nodes.txt",
   "nodes.conf",
-  "nodes-migrating.txt",
   "check.txt",
-  "check-open.txt",
   "session.txt",
 ].map((name) => `modes/${name}`);
 const MODE_BOUNDS = [100n, 101n, 5461n, 7000n, 7002n, 10923n];
@@ -53,7 +51,22 @@ test.each(MODES)("%s is detected, and gives the cluster's masters and addresses"
   expect(boundaryTokens(map)).toEqual(MODE_BOUNDS);
   expect(ownersText(map)).toBe(MODE_OWNERS);
   expect(map.owners.map(({ address }) => address?.slice(-4))).toEqual(["6911", "6913", "6912"]);
-  expect(kindsOf(map, "warning")).toEqual(/migrating|open/.test(name) ? ["openSlot"] : []);
+  expect(kindsOf(map, "warning")).toEqual([]);
+});
+
+test.each(["nodes-migrating.txt", "check-open.txt"])("%s is refused in mid-resharding", (name) => {
+  const map = importDetected(fixture(`redis/modes/${name}`));
+  expect(isImportable(map)).toBe(false);
+  expect(kindsOf(map, "error")).toEqual(["openSlot"]);
+  expect(findingsOf(map, "openSlot")[0]?.message).toMatch(/200.*; let the resharding finish/);
+});
+
+test("a report whose nodes disagree about the slots is refused", () => {
+  const map = read("modes/check.txt", (text) =>
+    text.replace(/\[OK\] All nodes agree.*/, "[ERR] Nodes don't agree about configuration!"),
+  );
+  expect(kindsOf(map, "error")).toEqual(["contradiction"]);
+  expect(findingsOf(map, "contradiction")[0]?.message).toContain("--cluster fix");
 });
 
 test.each([
@@ -109,8 +122,10 @@ test.each(RECORDED)("by %s every key goes to the node that served it", (name) =>
   }
 });
 
-test("IPv6 addresses and slots that are being moved do not change the owners", () => {
-  const map = read("invented-nodes-ipv6-open-slots.txt");
+test("IPv6 addresses do not change the owners", () => {
+  const map = read("invented-nodes-ipv6-open-slots.txt", (text) =>
+    text.replaceAll(/ \[\d+-[<>]-\w+\]/g, ""),
+  );
   expect(isImportable(map)).toBe(true);
   expect(boundaryTokens(map)).toEqual([4000n, 4001n, 9001n]);
   expect(ownersText(map)).toBe("aaaa cccc bbbb cccc");

@@ -21,6 +21,9 @@ export type FindingKind =
   | "unsorted"
   | "otherFormat"
   | "unsupportedPartitioner"
+  // No one node has all the keys of a range.
+  | "openSlot"
+  | "severalDatacenters"
   // More than the servers or the importer take.
   | "limitExceeded"
   | "invalidNodeId"
@@ -40,9 +43,7 @@ export type FindingKind =
   | "joiningOwner"
   | "failedOwner"
   | "unknownAddress"
-  | "openSlot"
   | "contradiction"
-  | "severalDatacenters"
   | "datacenterConflict";
 
 export type Severity = "error" | "warning" | "info";

@@ -8,7 +8,7 @@ import { findingsOf, fixture, importDetected } from "../maps.ts";
 
 const JSONL = generateMap({ ranges: 3, owners: 2, seed: 1 });
 const LISTINGS = [
-  "invented-ring-2dc-ports.txt",
+  "invented-ring-min-token.txt",
   "invented-regions-4.txt",
   "invented-pd-regions-4.json",
   "redis/modes/nodes.conf",

@@ -2,10 +2,10 @@
  * Cassandra's token ring: `nodetool ring` (with -pp or -r as well, one table per datacenter) and
  * the `TokenRange(...)` lines of `nodetool describering`. Gives a map of Murmur3 tokens.
  *
- * A row of `ring` owns the tokens after its predecessor's up to its own, over all datacenters
- * together: what Cassandra calls the primary range. A table with several tokens starts with a line
- * that holds only the last token; it is no range, but tells whether the table is whole. Nodes that
- * are joining own nothing yet. In `describering` the first endpoint of a range is its owner.
+ * A row of `ring` owns the tokens after its predecessor's in the datacenter up to its own. A table
+ * with several tokens starts with a line that holds only the last token; it is no range, but tells
+ * whether the table is whole. Nodes that are joining own nothing yet. In `describering` the first
+ * endpoint of a range is its owner. Endpoints in several datacenters are an error.
  */
 
 import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
@@ -18,7 +18,7 @@ import { MapSize } from "../limits.ts";
 import { type Line, linesOf, type TextInput, wholeLine } from "../lines.ts";
 import { checkOwnerName } from "../owner-name.ts";
 import { type RingRange, ringRangeToSpans, ringRangeToText } from "./ring-tokens.ts";
-import { checkTable, type RingTable, tablesToRanges } from "./ring-table.ts";
+import { checkTable, datacentersToText, type RingTable, tablesToRanges } from "./ring-table.ts";
 import { openListing } from "../text/terminal.ts";
 
 export interface CassandraRingOptions {
@@ -90,6 +90,7 @@ export function parseCassandraRing(
     findings.error("malformedLine", lines, message);
   }
   noteDatacenterConflicts(text);
+  checkDescribedDatacenters(text);
   const all = [...ringRanges, ...text.described];
   return {
     format: "cassandra-ring",
@@ -193,6 +194,16 @@ function noteDatacenterConflicts(text: RingText): void {
     const names = [...datacenters].toSorted(compareStrings).join(" and ");
     text.findings.warning("datacenterConflict", [], `${host} is said to be in ${names}`);
   }
+}
+
+/** Nothing says which datacenter's endpoint comes first in a range that is copied to several. */
+function checkDescribedDatacenters({ datacentersOfHost, findings }: RingText): void {
+  const names = new Set([...datacentersOfHost.values()].flatMap((ofHost) => [...ofHost]));
+  if (names.size < 2) return;
+  const message =
+    `the ranges have endpoints in the datacenters ${datacentersToText(names)}; ` +
+    "import the output of `nodetool ring` instead, with --datacenter NAME";
+  findings.error("severalDatacenters", [], message);
 }
 
 function importedRanges(range: RingRange, findings: FindingList): ImportedRange[] {

@@ -1,8 +1,8 @@
 /**
  * Tables of `nodetool ring`: whether each is whole, and the ranges of the ring that they make.
  *
- * The tables of several datacenters share one token space. All together they make one ring, unless
- * one datacenter is asked for.
+ * Cassandra places the copies of each datacenter by that datacenter's tokens alone. The tables of
+ * several make no ring together, so one of them must be asked for.
  */
 
 import { type FindingList, linesToText } from "../findings.ts";
@@ -78,24 +78,33 @@ export function tablesToRanges(
   });
 }
 
+export function datacentersToText(names: ReadonlySet<string>): string {
+  return [...names].slice(0, DATACENTERS_SHOWN_MAX).join(", ");
+}
+
 function chooseTables(
   tables: readonly RingTable[],
   datacenter: string | undefined,
   findings: FindingList,
 ): readonly RingTable[] {
-  const names = [...new Set(tables.map((table) => table.datacenter ?? "(unnamed)"))];
-  const list = names.slice(0, DATACENTERS_SHOWN_MAX).join(", ");
+  const withRows = tables.filter(({ rows }) => rows.length > 0);
+  const names = new Set(withRows.map((table) => table.datacenter ?? "(unnamed)"));
+  const list = datacentersToText(names);
   if (datacenter === undefined) {
-    if (names.length > 1) {
-      const lines = tables.map((table) => table.line);
-      const message = `the ring spans the datacenters ${list}: their tokens are one ring`;
-      findings.warning("severalDatacenters", lines, message);
+    if (names.size > 1) {
+      const lines = withRows.map((table) => table.line);
+      const message =
+        `the ring spans the datacenters ${list}, and each places its keys by its own tokens; ` +
+        "choose one with --datacenter NAME";
+      findings.error("severalDatacenters", lines, message);
     }
     return tables;
   }
   const chosen = tables.filter((table) => table.datacenter === datacenter);
   if (chosen.length === 0) {
-    const message = `no table is of datacenter ${datacenter}; there are ${list}`;
+    const remedy =
+      list === "" ? "--datacenter needs the output of `nodetool ring`" : `there are ${list}`;
+    const message = `no table is of datacenter ${datacenter}; ${remedy}`;
     findings.error("severalDatacenters", [], message);
   }
   return chosen;

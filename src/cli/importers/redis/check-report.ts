@@ -1,11 +1,12 @@
 /**
  * The report of `redis-cli --cluster check`. A master is a line `M: id host:port`, followed by a
- * line `slots:[0-99],[101] (101 slots) master`. The report's own warnings are passed on.
+ * line `slots:[0-99],[101] (101 slots) master`. The report's own warnings are passed on, and
+ * those that show a resharding become errors.
  */
 
 import type { FindingList } from "../findings.ts";
 import { type Line, wholeLine } from "../lines.ts";
-import { addressOf, type SlotClaim } from "./claim.ts";
+import { addressOf, RESHARDING_REMEDY, type SlotClaim } from "./claim.ts";
 
 const NODE = /^([MS]): ([0-9a-f]{40}) (\S*):(\d{1,5})$/;
 const SLOTS = /^slots:(\S*) \((\d+) slots\)/;
@@ -18,8 +19,7 @@ export function* checkClaims(lines: Iterable<Line>, findings: FindingList): Gene
     const text = wholeLine(line).trim();
     if (SKIPPED.test(text)) continue;
     if (/^\[(?:WARNING|ERR)\]/.test(text)) {
-      const kind = /\bopen\b|migrating|importing/.test(text) ? "openSlot" : "contradiction";
-      findings.warning(kind, [line.number], `line ${line.number}: ${text.slice(0, 200)}`);
+      noteComplaint(text, line.number, findings);
       continue;
     }
     const previous = node;
@@ -35,6 +35,15 @@ export function* checkClaims(lines: Iterable<Line>, findings: FindingList): Gene
     const address = addressOf(host, Number(port));
     yield { nodeId, address, hasFailed: false, runs, line: line.number };
   }
+}
+
+function noteComplaint(text: string, line: number, findings: FindingList): void {
+  const said = `line ${line}: ${text.slice(0, 200)}`;
+  const refusal = `${said.replace(/[.!]$/, "")}; ${RESHARDING_REMEDY}`;
+  if (/\bopen\b|migrating|importing/.test(text)) findings.error("openSlot", [line], refusal);
+  // The nodes name different owners for a slot, and the report shows only one node's view.
+  else if (/agree about/.test(text)) findings.error("contradiction", [line], refusal);
+  else findings.warning("contradiction", [line], said);
 }
 
 /** Undefined unless the runs add up to the count that the line states. */

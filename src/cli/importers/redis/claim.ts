@@ -21,3 +21,7 @@ export function addressOf(host: string, port: number): string | undefined {
   if (!/^[\w.:%[\]-]{1,255}$/.test(host) || !(port > 0 && port <= 65_535)) return undefined;
   return host.includes(":") && !host.startsWith("[") ? `[${host}]:${port}` : `${host}:${port}`;
 }
+
+/** The keys of a slot that is being moved are on two nodes, and a range has only one owner. */
+export const RESHARDING_REMEDY: string =
+  "let the resharding finish, or run `redis-cli --cluster fix`, and list the cluster again";

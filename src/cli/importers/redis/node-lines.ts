@@ -2,15 +2,15 @@
  * The lines of nodes.conf and of CLUSTER NODES:
  * `id host:port[@bus[,more]] flags master ping pong config-epoch link slots...`.
  *
- * A slot that is being moved stays with the node that lists it as its own, as it does for Redis,
- * whose clients ask there first. Config epochs are not carried over: epochs come from grants.
+ * A slot that is being moved is an error. Config epochs are not carried over: epochs come from
+ * grants.
  */
 
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { type FindingList, linesToText } from "../findings.ts";
 import type { MapSize } from "../limits.ts";
 import { type Line, wholeLine } from "../lines.ts";
-import { addressOf, isNodeId, type SlotClaim } from "./claim.ts";
+import { addressOf, isNodeId, RESHARDING_REMEDY, type SlotClaim } from "./claim.ts";
 
 const VARS = /^vars currentEpoch (\d{1,20})\b/;
 const ADDRESS = /^([^@,]{0,255}):(\d{1,5})(?:[@,]|$)/;
@@ -103,8 +103,8 @@ class NodeLines {
       const [, slot, arrow, other] = OPEN_SLOT.exec(text) ?? [];
       if (slot === undefined) return failed("slots are written N, N-M, [N->-id] or [N-<-id]");
       const way = `${arrow === ">" ? "to" : "from"} ${other === nodeId ? "itself" : other}`;
-      const message = `slot ${slot} is being moved ${way}: its owner may not have all of its keys`;
-      this.#findings.warning("openSlot", [line], `line ${line}: ${message}`);
+      const message = `slot ${slot} is being moved ${way}, so no node has all of its keys`;
+      this.#findings.error("openSlot", [line], `line ${line}: ${message}; ${RESHARDING_REMEDY}`);
     }
     return ok(runs);
   }
