@@ -11,6 +11,7 @@ import {
   stageStore,
 } from "../../src/directory/backup/data-dir.ts";
 import { saveBackup } from "../../src/directory/backup/file.ts";
+import { TRIAL_ID_PREFIX } from "../../src/common/base/trial-cluster.ts";
 import { beginGeneration } from "../../src/directory/backup/generation.ts";
 import {
   restoreBackup,
@@ -47,7 +48,6 @@ async function restoreInto(dataDir: string, more: Partial<RestoreOptions> = {}, 
   const verified = await verifyBackup(from);
   return restoreBackup(verified, {
     ...nextOf(verified.image),
-    generation: undefined,
     isOldClusterDead: false,
     clusterId: CLUSTER_ID,
     name: "restored",
@@ -56,6 +56,17 @@ async function restoreInto(dataDir: string, more: Partial<RestoreOptions> = {}, 
     ...more,
   });
 }
+
+test("only a trial is restored without a generation", async () => {
+  const dir = freshDir();
+  await expect(restoreInto(dir, { generation: undefined })).rejects.toMatchObject({
+    message: expect.stringContaining("--generation is missing"),
+    remedy: expect.stringMatching(/^give 1 if .*cadastre backup status.*cadastre backup verify/),
+  });
+  expect(namesIn(dir)).toEqual([]);
+  const trial = { generation: undefined, clusterId: TRIAL_ID_PREFIX.padEnd(32, "0") };
+  expect(await restoreInto(dir, trial)).toMatchObject({ generation: 1 });
+});
 
 async function expectOpens(dir: string): Promise<void> {
   const expected = { clusterId: CLUSTER_ID, serverId: ONE };

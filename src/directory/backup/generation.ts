@@ -56,7 +56,7 @@ export function nextGeneration(old: number, wanted: number | undefined): number 
   if (generation <= old) {
     throw new BackupError(
       `generation ${generation} is not above that of the saved state, ${old}`,
-      "give a higher --generation, or leave it out",
+      `give --generation ${old + 1} or higher`,
     );
   }
   if (generation < GENERATION_LIMIT) return generation;

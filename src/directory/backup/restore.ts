@@ -4,6 +4,7 @@
  */
 
 import { generationOf, type ServerId } from "../../common/base/brands.ts";
+import { isTrialCluster } from "../../common/base/trial-cluster.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { Timers } from "../replica/ports.ts";
 import { holdsStore, installStagedStore, stageStore } from "./data-dir.ts";
@@ -22,7 +23,7 @@ export interface VerifiedBackup {
 }
 
 export interface RestoreOptions extends RestoreChoices {
-  /** Default: one above the backup's. */
+  /** Only a trial may omit it, and then gets the one above the backup's. */
   readonly generation: number | undefined;
   /** The operator states that no server of the old cluster will run again. */
   readonly isOldClusterDead: boolean;
@@ -52,9 +53,19 @@ export async function verifyBackup(path: string): Promise<VerifiedBackup> {
 /** Judges the options alone, for a caller that has something to delete first. */
 export function checkRestore(
   { image }: Pick<VerifiedBackup, "image">,
-  options: Pick<RestoreOptions, "generation">,
+  options: Pick<RestoreOptions, "clusterId" | "generation">,
 ): number {
-  const generation = nextGeneration(generationOf(image.root.revision), options.generation);
+  const saved = generationOf(image.root.revision);
+  if (options.generation === undefined && !isTrialCluster(options.clusterId)) {
+    throw new BackupError(
+      "--generation is missing, and this command cannot know of earlier restores",
+      `give ${saved + 1} if the cluster was ${saved === 0 ? "never" : "not"} restored, recovered ` +
+        `or rebuilt${saved === 0 ? "" : " after this backup"}, and otherwise a number above the ` +
+        "last one used, which `cadastre backup status` shows for a cluster and `cadastre backup " +
+        "verify` for its newest backup; if in doubt, skip some",
+    );
+  }
+  const generation = nextGeneration(saved, options.generation);
   checkUnused(image.shards, generation);
   return generation;
 }

@@ -51,8 +51,10 @@ test("empty servers get no node and rotate no real backup, and a rebuild finds e
     const unnamed = await offline.run("cluster rebuild --config", file);
     expect([unnamed.exit, unnamed.stderr]).toEqual([2, expect.stringContaining("--wait-for-node")]);
     const line =
-      "cluster rebuild --owners-stopped --wait-for-node a --wait-for-node b -o json --config";
-    printed.add((JSON.parse(await offline.must(line, file)) as { lineage: string }).lineage);
+      "cluster rebuild --generation 1 --owners-stopped --wait-for-node a --wait-for-node b -o json";
+    printed.add(
+      (JSON.parse(await offline.must(line, "--config", file)) as { lineage: string }).lineage,
+    );
   }
   expect(printed.size).toBe(1);
   await real.startServers();

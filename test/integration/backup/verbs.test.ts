@@ -57,7 +57,12 @@ test("a server that was restored differently is kept out, and quarantined if it 
         JSON.stringify({ server: { id, dataDir: real.dataDir(id) }, cluster: settings }),
       );
       const odd = id === 3 ? ["--owners-stopped"] : [];
-      return offline.must("backup restore --old-cluster-dead --config", file, STORED, ...odd);
+      return offline.must(
+        "backup restore --generation 1 --old-cluster-dead --config",
+        file,
+        STORED,
+        ...odd,
+      );
     }),
   );
   for (const { id } of real.servers) await real.startServer(id);

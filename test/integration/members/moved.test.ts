@@ -108,7 +108,7 @@ test("a sole server moves, and keeps its id in a restore", async () => {
   await site.stop(1);
   rmSync(site.dataDir(1), { recursive: true });
   await verbsAt(after).must(
-    "backup restore --old-cluster-dead --config",
+    "backup restore --generation 1 --old-cluster-dead --config",
     `${site.dir}/s1.yaml`,
     backup,
   );

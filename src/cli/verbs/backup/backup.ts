@@ -80,7 +80,7 @@ function registerRestore(backup: Command, context: CliContext): void {
   });
   addExamples(command, [
     {
-      run: "npx cadastre backup restore today.backup --config server-1.yaml",
+      run: "npx cadastre backup restore today.backup --generation 1 --config server-1.yaml",
       does: "then start the server as usual",
     },
   ]);
@@ -142,7 +142,7 @@ export function registerRebuild(cluster: Command, context: CliContext): void {
   });
   addExamples(command, [
     {
-      run: "npx cadastre cluster rebuild --config s1.yaml --wait-for-node a --wait-for-node b",
+      run: "npx cadastre cluster rebuild --generation 1 --config s1.yaml --wait-for-node a",
       does: "then start the server",
     },
   ]);

@@ -22,6 +22,7 @@ export interface RestoreFlags extends GenerationFlags {
   readonly oldClusterDead?: boolean;
 }
 
+const NEW_GENERATION = "the new generation, above any that the cluster has had";
 const IDS_SHOWN = 10;
 const LONGEST_LEASE = durationToText(LEASE_MS_MAX);
 
@@ -44,11 +45,7 @@ export function addOverruleOption(command: Command): Command {
 
 export function addRebuildOptions(command: Command): Command {
   return addStoppedOption(command)
-    .option(
-      "--generation <n>",
-      "the new generation, above any that the cluster has had (default: 1)",
-      parseGeneration,
-    )
+    .option("--generation <n>", `${NEW_GENERATION} (required)`, parseGeneration)
     .option(
       "--wait-for-node <id>",
       "a storage node with local data; name them all; repeatable",
@@ -63,13 +60,12 @@ export function addResumeOptions(command: Command): Command {
   );
 }
 
-export function addGenerationOptions(command: Command): Command {
+export function addGenerationOptions(
+  command: Command,
+  ifOmitted = "default: the old one plus 1",
+): Command {
   return addResumeOptions(command)
-    .option(
-      "--generation <n>",
-      "the new generation, above any that the cluster has had (default: the old one plus 1)",
-      parseGeneration,
-    )
+    .option("--generation <n>", `${NEW_GENERATION} (${ifOmitted})`, parseGeneration)
     .option(
       "--wait-for-node <id>",
       "also wait for the epochs of this storage node, which registered later; repeatable",
@@ -78,7 +74,7 @@ export function addGenerationOptions(command: Command): Command {
 }
 
 export function addRestoreOptions(command: Command): Command {
-  return addGenerationOptions(command).option(
+  return addGenerationOptions(command, "required, except for a trial").option(
     "--old-cluster-dead",
     "state that no server of the old cluster will run again, so that its id can be kept",
   );

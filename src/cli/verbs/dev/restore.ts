@@ -36,7 +36,10 @@ export async function restoreFolder(
   }
   const backup = await verifyBackup(restore.file);
   const choices = choicesOf(restore);
-  checkRestore(backup, choices);
+  const clusterId = choices.isOldClusterDead
+    ? backup.header.clusterId
+    : TRIAL_ID_PREFIX + randomBytes(10).toString("hex");
+  checkRestore(backup, { ...choices, clusterId });
   const shards = backup.image.shards.length;
   if (shards !== (options.shards ?? shards)) {
     throw new CliError({
@@ -46,9 +49,6 @@ export async function restoreFolder(
   }
   emptyFolder(folder);
   try {
-    const clusterId = choices.isOldClusterDead
-      ? backup.header.clusterId
-      : TRIAL_ID_PREFIX + randomBytes(10).toString("hex");
     const marker = settleMarker(folder, { ...options, shards, clusterId });
     await checkPortsFree(serverAddresses(marker));
     const servers = serverAddresses(marker).map(({ grpc, http, id, peer }) => {

@@ -205,7 +205,7 @@ test("a restore finds a range that has moved since the backup", async () => {
   await cluster.kill(1);
   for (const id of ["n1", "n2"]) await site.agent(id).stop("SIGKILL");
   rmSync(cluster.dataDir(1), { recursive: true });
-  const line = "backup restore --owners-stopped --old-cluster-dead --config";
+  const line = "backup restore --generation 1 --owners-stopped --old-cluster-dead --config";
   await site.verbs.must(line, path.join(cluster.dir, "s1.yaml"), backup);
   await cluster.startServer(1);
   await cluster.waitReady();

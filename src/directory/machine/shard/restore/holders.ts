@@ -151,8 +151,7 @@ export class Holders {
   #adoptFloor(keyspace: Keyspace): boolean {
     const { newest } = claimsOf(this.#state).historyOf(keyspace.terms.name);
     if (newest === undefined || newest.epochFloor === keyspace.epochFloor) return false;
-    if (!spansEqual(keyspace.ranges.span, WHOLE_SPAN)) return false;
-    for (const { status } of keyspace.ranges.values()) if (!this.#isOld(status)) return false;
+    if (!canTakeFloor(this.#state, keyspace)) return false;
     keyspace.epochFloor = newest.epochFloor;
     return true;
   }
@@ -204,6 +203,14 @@ export class Holders {
   #isOld({ epoch }: { readonly epoch: Epoch }): boolean {
     return generationOf(epoch as number as Revision) < this.#state.generation;
   }
+}
+
+/** The first grant of the new generation fixes a keyspace's floor, and so does a shard split. */
+export function canTakeFloor({ generation }: ShardState, { ranges }: Keyspace): boolean {
+  if (!spansEqual(ranges.span, WHOLE_SPAN)) return false;
+  for (const { status } of ranges.values())
+    if (generationOf(status.epoch as number as Revision) >= generation) return false;
+  return true;
 }
 
 /** Traces alone are what a purge leaves, and they must not keep a new keyspace from starting. */

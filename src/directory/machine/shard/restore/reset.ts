@@ -43,7 +43,7 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   const { addressChanges, imports, incarnations, overlaps, sessions } = state;
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
   gate.foreignEpochs.clear();
-  witnessesOf(state).clear();
+  witnessesOf(state).reset();
   state.grace = NO_GRACE;
   // `origin` and `handedOn` stay: they lead to a range by its id, and to a key's history.
   state.seal = state.outbound = undefined;

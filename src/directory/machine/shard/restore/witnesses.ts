@@ -7,8 +7,8 @@
  * lower, and an overruled one replaces its twin, so the order of arrival does not matter.
  */
 
-import type { Epoch } from "../../../../common/base/brands.ts";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
+import { type Epoch, generationOf, type Revision } from "../../../../common/base/brands.ts";
+import { DURABILITY_VERSION, LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, type Codec, struct, text } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table, type TableState } from "../../common/snapshot/table.ts";
@@ -32,6 +32,24 @@ export const witnessCodec: Codec<Witness> = struct<Witness>({
   isOverruled: bool,
 });
 
+/**
+ * A node that shows, after a restore, that the map's keyspace of this name has been deleted. That
+ * says nothing about other keyspaces. From cluster version 8 the record is marked by a `mapEpoch`
+ * equal to its epoch, which no other witness has. Earlier servers count it like any other.
+ */
+export function deletionWitness(
+  facts: Pick<Witness, "nodeId" | "keyspace" | "epoch">,
+  version: number,
+): Witness {
+  const mapEpoch = (version >= DURABILITY_VERSION ? facts.epoch : facts.epoch - 1) as Epoch;
+  return { ...facts, mapEpoch, isOverruled: false };
+}
+
+/** Whether {@link deletionWitness} has made the record. Other old epochs have no `mapEpoch`. */
+export function showsDeletion({ epoch, mapEpoch }: Witness, generation: number): boolean {
+  return mapEpoch > 0 && generationOf(epoch as number as Revision) < generation;
+}
+
 /** By then every keyspace with data has long stopped, so further witnesses would add only names. */
 const WITNESSES_MAX = 10_000;
 
@@ -40,6 +58,8 @@ interface Halt {
   /** By keyspace name: one of its witnesses. */
   readonly byKeyspace: ReadonlyMap<string, string>;
   readonly nodeIds: readonly string[];
+  /** The first of two or more nodes that together stop every keyspace with data. */
+  readonly againstAll: string | undefined;
 }
 
 export class Witnesses {
@@ -50,6 +70,10 @@ export class Witnesses {
   /** The nodes that are not overruled, in ascending order. */
   get nodeIds(): readonly string[] {
     return this.#derived().nodeIds;
+  }
+
+  get stopsAllData(): boolean {
+    return this.#derived().againstAll !== undefined;
   }
 
   standing(): Witness[] {
@@ -69,17 +93,18 @@ export class Witnesses {
     this.#halt = undefined;
   }
 
-  clear(): void {
-    this.records.clear();
+  /** For a new generation. An operator who has chosen the earlier keyspace is not asked again. */
+  reset(): void {
+    for (const one of this.records.toValues())
+      if (!one.isOverruled || one.mapEpoch !== one.epoch) this.records.delete(keyOf(one));
     this.#halt = undefined;
   }
 
   /** A node that stops the keyspace; undefined: none does. */
   against({ dataKind, name }: Pick<KeyspaceTerms, "dataKind" | "name">): string | undefined {
     if (this.records.size === 0) return undefined;
-    const { byKeyspace, nodeIds } = this.#derived();
-    const stopsAllData = nodeIds.length > 1 && dataKind !== "none";
-    return byKeyspace.get(name) ?? (stopsAllData ? nodeIds[0] : undefined);
+    const { againstAll, byKeyspace } = this.#derived();
+    return byKeyspace.get(name) ?? (dataKind === "none" ? undefined : againstAll);
   }
 
   #derived(): Halt {
@@ -87,7 +112,9 @@ export class Witnesses {
     const standing = this.standing();
     const byKeyspace = new Map(standing.map(({ keyspace, nodeId }) => [keyspace, nodeId]));
     const nodeIds = [...new Set(standing.map(({ nodeId }) => nodeId))];
-    this.#halt = { byKeyspace, nodeIds };
+    const general = standing.filter(({ epoch, mapEpoch }) => mapEpoch !== epoch);
+    const [first, second] = new Set(general.map(({ nodeId }) => nodeId));
+    this.#halt = { byKeyspace, nodeIds, againstAll: second === undefined ? undefined : first };
     return this.#halt;
   }
 }

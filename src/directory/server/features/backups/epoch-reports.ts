@@ -18,6 +18,7 @@ import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { shardOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
+import { stopForLaterKeyspaces } from "../lineage/deleted-keyspaces.ts";
 import { readRegistration } from "../nodes/registration.ts";
 import type { Handler } from "../serving.ts";
 import { highestForeignEpoch } from "./foreign-epochs.ts";
@@ -61,6 +62,7 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
   const reporter = { nodeId, dataUuid, incarnation: request.owner.incarnation };
   const marks: Mark[] = [];
   const claims: SpanClaim[] = [];
+  const all: SpanClaim[] = [];
   for (const mark of request.marks) {
     const { epoch, isCopy = false, span } = mark;
     const keyspace = keyspaces.get(mark.keyspace);
@@ -69,8 +71,9 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
       return failed(refusal("TRANSIENT", `keyspace ${mark.keyspace} is being created; try again`));
     }
     const isLocal = keyspace?.terms.dataKind === "local";
-    if (isLocal || !groups.rootState.keyspaceIds.has(mark.keyspace))
-      claims.push({ name: mark.keyspace, ...span, claim: { ...reporter, ...markToClaim(mark) } });
+    const claim = { name: mark.keyspace, ...span, claim: { ...reporter, ...markToClaim(mark) } };
+    all.push(claim);
+    if (isLocal || !groups.rootState.keyspaceIds.has(mark.keyspace)) claims.push(claim);
     if (!isLocal) continue;
     const { keyspaceId } = keyspace.terms;
     marks.push({ keyspaceId, ...span, epoch, isCopy });
@@ -80,8 +83,14 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
     claimsOf(shard.value.state).rules === undefined
       ? ({ kind: "reportEpochs", ...part, dataUuid, marks } as const)
       : ({ kind: "reportClaims", ...part, claims } as const);
+  // The last report releases the grants, so the stop has to come first. A keyspace that is granted
+  // meanwhile can no longer follow the report, so that is judged again afterwards.
+  const before = await stopForLaterKeyspaces(groups, shard.value, all, context);
+  if (before !== undefined) return failed(before);
   const answered = await ask(groups, group, "done", { command }, context);
-  return answered.ok ? ok({ header: answered.value.header }) : answered;
+  if (!answered.ok) return answered;
+  const after = await stopForLaterKeyspaces(groups, answered.value.shard, all, context);
+  return after === undefined ? ok({ header: answered.value.header }) : failed(after);
 };
 
 export function markToClaim(

@@ -124,7 +124,7 @@ export const adoptNode: Handler<"adoptNode"> = async (groups, { dryRun, nodeId }
 export function strayFindings(shard: ShardGroup, nowMs: number): Finding[] {
   const strays = [...straysOf(shard, nowMs).values()];
   const used = Math.max(0, ...strays.map(({ generation }) => generation));
-  const rebuild = commandLine("cluster rebuild", [], used > 0 ? { generation: `${used + 1}` } : {});
+  const rebuild = commandLine("cluster rebuild", [], { generation: used + 1 });
   return strays.map(({ lineage, nodeId }) => ({
     kind: "foreignData",
     subject: nodeId,

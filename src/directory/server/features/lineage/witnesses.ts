@@ -16,7 +16,12 @@ import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import { newWitnesses } from "../../../machine/shard/restore/lost-state.ts";
-import { witnessCodec, Witnesses, witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
+import {
+  showsDeletion,
+  witnessCodec,
+  Witnesses,
+  witnessesOf,
+} from "../../../machine/shard/restore/witnesses.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 import { queryShards, tellEveryShard } from "../../calls/every-shard.ts";
@@ -27,10 +32,10 @@ import type { ShardGroup } from "../../groups/cluster-groups.ts";
 import { type Duty, shardLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
+import { deletedKeyspaceFindings } from "./deleted-keyspaces.ts";
+import { named } from "./named.ts";
 
 const PASS_ON_MS = 2_000;
-/** The most nodes and keyspaces that the problem names. */
-const NAMED_MAX = 10;
 
 const WITNESSES = shardQuery("Witnesses", struct({}), list(witnessCodec), ({ shard }) =>
   witnessesOf(shard).records.toValues(),
@@ -124,18 +129,22 @@ export async function overrule(
 }
 
 export function witnessFindings(shard: ShardState): Finding[] {
-  const standing = witnessesOf(shard).standing();
-  const { nodeIds } = witnessesOf(shard);
+  return [...lostStateFindings(shard), ...deletedKeyspaceFindings(shard)];
+}
+
+function lostStateFindings(shard: ShardState): Finding[] {
+  const witnesses = witnessesOf(shard);
+  const standing = witnesses.standing().filter((one) => !showsDeletion(one, shard.generation));
+  const nodeIds = [...new Set(standing.map(({ nodeId }) => nodeId))];
   const [first] = standing;
   if (first === undefined) return [];
   const { epoch, keyspace, mapEpoch, nodeId } = first;
   const known = mapEpoch === 0 ? "none" : `only ${mapEpoch}`;
   const rest = nodeIds.filter((one) => one !== nodeId);
   const others = rest.length > 0 ? ` (further witnesses: ${named(rest)})` : "";
-  const scope =
-    nodeIds.length > 1
-      ? "every keyspace with data"
-      : named([...new Set(standing.map((one) => one.keyspace))]);
+  const scope = witnesses.stopsAllData
+    ? "every keyspace with data"
+    : named([...new Set(standing.map((one) => one.keyspace))]);
   const overruling = commandLine("backup resume", [], { overrule: nodeId });
   const stopped = `${others}, so grants, moves and deletions have stopped in ${scope}`;
   const isOld = generationOf(epoch as number as Revision) < shard.generation;
@@ -161,11 +170,6 @@ export function witnessFindings(shard: ShardState): Finding[] {
     rest.length > 0 ? "" : `; only if the node's own directory is at fault, run \`${overruling}\``;
   const remedy =
     "run `cadastre backup save FILE`, stop the servers, and restore that backup into empty " +
-    `directories, which finds the newest data on the nodes${ownFault}`;
+    `directories with --generation ${shard.generation + 1}, which finds the newest data on the nodes${ownFault}`;
   return [{ kind: "stateLost", subject: "servers", cause, remedy }];
-}
-
-function named(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
-  return names.slice(0, NAMED_MAX).join(", ") + more;
 }

@@ -1,0 +1,60 @@
+/**
+ * Keyspaces that a restore or a rebuild has brought back, although the nodes show that they were
+ * deleted since (law 57). Such a keyspace stops until the operator has chosen which data is right.
+ */
+
+import { DURABILITY_VERSION, LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
+import { commandLine, optionText } from "../../../../common/base/text/command-line.ts";
+import type { Refusal } from "../../../../common/wire/api.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import type { SpanClaim } from "../../../machine/shard/restore/holders.ts";
+import { laterKeyspaceWitnesses } from "../../../machine/shard/restore/other-keyspaces.ts";
+import { showsDeletion, witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type { Finding } from "../../../verdict/problems.ts";
+import { ask } from "../../calls/group-calls.ts";
+import { requireVersion } from "../../calls/versions.ts";
+import type { Serving } from "../serving.ts";
+import { named, NAMED_MAX } from "./named.ts";
+
+/** Makes a node a witness if it reports data of a later keyspace than the shard has. */
+export async function stopForLaterKeyspaces(
+  groups: Serving,
+  shard: { readonly state: ShardState },
+  claims: readonly SpanClaim[],
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const find = (): ReturnType<typeof laterKeyspaceWitnesses> =>
+    laterKeyspaceWitnesses(shard.state, claims, groups.rootState.version);
+  if (find().length === 0) return undefined;
+  // A cluster that was restored from an older backup is about to raise its version.
+  await requireVersion(groups, "a witness of a deleted keyspace", context, DURABILITY_VERSION);
+  if (groups.rootState.version < LINEAGE_VERSION) return undefined;
+  const command = { kind: "noteWitnesses", witnesses: find() } as const;
+  const noted = await ask(groups, shard.state.group, "done", { command }, context);
+  return noted.ok ? undefined : noted.error;
+}
+
+export function deletedKeyspaceFindings(shard: ShardState): Finding[] {
+  const byKeyspace = new Map<string, string[]>();
+  for (const witness of witnessesOf(shard).standing()) {
+    if (!showsDeletion(witness, shard.generation)) continue;
+    const { keyspace, nodeId } = witness;
+    byKeyspace.set(keyspace, [...(byKeyspace.get(keyspace) ?? []), nodeId]);
+  }
+  const rebuild = commandLine("cluster rebuild", [], { generation: shard.generation + 1 });
+  return [...byKeyspace].map(([keyspace, nodeIds]) => {
+    const overruling = nodeIds.slice(0, NAMED_MAX).map((id) => optionText("overrule", id));
+    return {
+      kind: "stateLost",
+      subject: keyspace,
+      cause:
+        `the map has a keyspace ${keyspace} that was deleted: it was purged, or written again ` +
+        `as a later keyspace, on ${named(nodeIds)}; so its grants, moves and deletions have stopped`,
+      remedy:
+        `to keep the deletion and serve the later data, restore a newer backup or run ` +
+        `\`${rebuild}\` with all nodes; to serve what is left of the deleted keyspace, run ` +
+        `\`cadastre backup resume ${overruling.join(" ")}\``,
+    };
+  });
+}
