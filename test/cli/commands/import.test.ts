@@ -1,6 +1,7 @@
 // `cadastre import`: the dry run, staging and commit, and what a failure leaves behind.
 import { expect, test } from "vitest";
 import { failed } from "../../../src/common/base/result.ts";
+import { fixture } from "../../importers/maps.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 
@@ -126,6 +127,28 @@ test("a map that cannot be imported, or whose owners are no node ids, is refused
   expect(nobody.exit).toBe(2);
   expect(nobody.err).toContain("--as: no owner is called old7");
   expect(fake.calls).toEqual([]);
+});
+
+test.each([
+  ["redis/modes/nodes-migrating.txt", "redis-cli --cluster fix"],
+  ["invented-ring-2dc-ports.txt", "--datacenter NAME"],
+])("%s is refused with its remedy, also as JSON", async (name, remedy) => {
+  const fake = new FakeDirectory();
+  for (const options of [[], ["-o", "json"], ["--apply"], ["--apply", "-o", "json"]]) {
+    const argv = ["import", "map", "--keyspace", "demo", ...options];
+    const run = await runVerb(fake, argv, { files: { map: fixture(name) } });
+    expect(run.exit).toBe(1);
+    expect(options.includes("--apply") ? run.err : run.out).toContain(remedy);
+  }
+  expect(fake.calls).toEqual([]);
+});
+
+test("the JSON of an applied import has the warnings", async () => {
+  const open = '{"start":"g","owner":"old1"}';
+  const run = await importFile(new FakeDirectory(), open, ["--extend", "--apply", "-o", "json"]);
+  expect(run.json()).toMatchObject({
+    findings: [{ kind: "notCoveringStart", severity: "warning" }, { kind: "ownerCount" }],
+  });
 });
 
 test("a failure while staging drops what was staged and says that nothing changed", async () => {

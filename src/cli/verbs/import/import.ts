@@ -113,18 +113,24 @@ async function runImport(
     return;
   }
   for (const line of summaryLines(map)) context.note(line);
-  if (!isImportable(read)) {
-    throw new CliError({
-      message: `${file} cannot be imported: it has gaps, overlaps or other errors`,
-      remedy: "correct the listed problems; --extend extends the first and last range",
-    });
-  }
+  if (!isImportable(read)) throw unfitError(file, read);
   const idError = ownerIdError(map);
   if (idError !== undefined) throw idError;
   const answer = await apply(world, context, map, options);
   context.print({
-    json: () => appliedJson(answer, options.keyspace),
+    json: () => appliedJson(answer, options.keyspace, map),
     text: () => appliedText(answer, options.keyspace),
+  });
+}
+
+/** With `-o json` no summary is printed, so the error itself must have the cause and its remedy. */
+function unfitError(file: string, { findings }: ImportedMap): CliError {
+  const [first, second] = findings.filter(({ severity }) => severity === "error");
+  const isShort = first?.kind === "notCoveringStart" || first?.kind === "notCoveringEnd";
+  const others = second === undefined ? undefined : "leave out --apply to list every error";
+  return new CliError({
+    message: `${file} cannot be imported: ${first?.message ?? "it has no ranges"}`,
+    remedy: isShort ? "--extend extends the first and last range" : others,
   });
 }
 
@@ -201,23 +207,23 @@ function mapJson(map: ImportedMap): JsonValue {
     })),
     replicasPerRange: replicasPerRange(map),
     replicas: replicaNodesOf(map).map(({ name, ranges }) => ({ name, rangeCount: String(ranges) })),
-    findings: map.findings.map(({ kind, severity, message, lines }) => ({
-      kind,
-      severity,
-      message,
-      lines,
-    })),
+    findings: findingsJson(map),
     findingCounts: Object.fromEntries(
       [...map.findingCounts].map(([kind, count]) => [kind, String(count)]),
     ),
   };
 }
 
-function appliedJson(answer: CommitImportAnswer, keyspace: string): JsonValue {
+function findingsJson({ findings }: ImportedMap): JsonValue {
+  return findings.map(({ kind, severity, message, lines }) => ({ kind, severity, message, lines }));
+}
+
+function appliedJson(answer: CommitImportAnswer, keyspace: string, map: ImportedMap): JsonValue {
   return {
     keyspace,
     rangeCount: String(answer.rangeCount),
     grantedCount: String(answer.grantedCount),
+    findings: findingsJson(map),
     header: headerJson(answer.header),
   };
 }
