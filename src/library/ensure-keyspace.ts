@@ -6,7 +6,7 @@
 import { commandLine } from "../common/base/text/command-line.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../common/base/bytes.ts";
 import { keyToBytes } from "../common/base/key.ts";
-import { givenSettings } from "../common/base/keyspace-settings.ts";
+import { givenSettings, unstatedMinimumText } from "../common/base/keyspace-settings.ts";
 import { CoordinationError, localError } from "./client/errors.ts";
 import { DELAYS, Retry } from "./client/retry.ts";
 import { hasTenants } from "../common/keys/composite/tenants.ts";
@@ -62,6 +62,8 @@ export async function ensureKeyspace(
       if (!isNew) await warnOfUnappliedTerms(host, record, options, signal);
       return record;
     }
+    if (record === undefined && request.replicas === 2 && request.minInSync === undefined)
+      throw localError("INVALID", `keyspace ${name}: ${unstatedMinimumText("minInSync")}`);
     if (record === undefined)
       isNew = await client.keyspaces
         .createKeyspace(request, { signal })

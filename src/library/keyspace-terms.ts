@@ -47,8 +47,9 @@ export interface KeyspaceOptions extends OptionalSettings {
    */
   readonly replicas?: number | undefined;
   /**
-   * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`; use 2
-   * with three replicas. An existing keyspace must have at least this value. Default: 1.
+   * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`. An
+   * existing keyspace must have at least a value that is given. Default: 2 with three or more
+   * replicas. A new keyspace with two replicas must state it.
    */
   readonly minInSync?: number | undefined;
   /**

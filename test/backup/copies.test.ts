@@ -253,7 +253,8 @@ test("a changed number of replicas holds in every shard, and after a restore", a
   await splitShard(site, 1);
   await site.append("1");
   const copiesAfter = async (replicas: number): Promise<number[]> => {
-    await site.run(site.client.keyspaces.updateKeyspace({ keyspace: "kv", replicas }));
+    const change = replicas === 1 ? { replicas, minInSync: 1 } : { replicas };
+    await site.run(site.client.keyspaces.updateKeyspace({ keyspace: "kv", ...change }));
     await site.pass(60_000);
     return (await site.ranges()).map(({ descriptor }) => descriptor.replicas.length);
   };
@@ -264,7 +265,7 @@ test("a changed number of replicas holds in every shard, and after a restore", a
   await restore(site.cluster, backup, STOPPED);
   await site.start("abc");
   const { keyspaces } = await site.run(site.client.keyspaces.listKeyspaces({}));
-  expect(keyspaces).toMatchObject([{ replicas: 3, replicasUpdated: true }]);
+  expect(keyspaces).toMatchObject([{ replicas: 3, minInSync: 2, replicasUpdated: true }]);
   expect(await copiesAfter(1)).toEqual([1, 1]);
   expect(await site.append("3")).toBe("123");
   expect(site.keepers()).toHaveLength(1);

@@ -243,7 +243,7 @@ test("a move between the two kinds of node is refused by name, and is never plan
 });
 
 test("with several replicas, a problem says that writes are acknowledged on one copy", async () => {
-  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3 });
+  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3, minInSync: 1 });
   await rig.joined("b");
   await withLibraryNode(rig);
   expect(await rig.problems()).toContainEqual(
@@ -258,7 +258,7 @@ test("with several replicas, a problem says that writes are acknowledged on one 
 });
 
 test("with several replicas, a drained node still drops its old copies", async () => {
-  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3 });
+  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3, minInSync: 1 });
   await rig.joined("b");
   await rig.drainNode("a");
   await rig.until(() => rig.stores.get("a")?.rowCount === 0, 30_000);
@@ -267,7 +267,7 @@ test("with several replicas, a drained node still drops its old copies", async (
 
 test("a node without a copy address is told what it lacks, and what that costs", async () => {
   const a = { identity: { copyAddress: undefined } };
-  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3 }, { a });
+  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3, minInSync: 1 }, { a });
   await rig.joined("b");
   expect(await rig.problems()).toContainEqual(
     expect.stringMatching(/^copiesMissing: .*acknowledges writes on one copy/),

@@ -37,7 +37,7 @@ export function mistakes(replicas: Mistake["replicas"]): Mistake[] {
 }
 
 function optionsOf(replicas: number) {
-  return { keyspace: { replicas, partitions: 12 } };
+  return { keyspace: { replicas, minInSync: 1, partitions: 12 } };
 }
 
 /** Between the older image and the right one, ranges move to b and every key is overwritten. */

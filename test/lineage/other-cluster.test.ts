@@ -161,7 +161,7 @@ test("a connection with routes of the wrong cluster does not follow to the right
 });
 
 test("nodes of 0.5.0 take the lineage as holders, as replicas and when they are drained", async () => {
-  const site = await Site.filled("abc", { keyspace: { replicas: 2 } });
+  const site = await Site.filled("abc", { keyspace: { replicas: 2, minInSync: 1 } });
   await site.drain("c");
   await site.kill();
   for (const id of "abc") await withoutLineage(site, id);

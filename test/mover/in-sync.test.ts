@@ -82,7 +82,7 @@ test.each([
 });
 
 test("an heir with a full disk passes the range on", async () => {
-  const world = await MoverWorld.start("abc", { replicas: 3 });
+  const world = await MoverWorld.start("abc", { replicas: 3, minInSync: 1 });
   await world.append("apple", "1");
   world.node("b").on("warning", () => {});
   vi.spyOn(world.store("b"), "apply").mockRejectedValue(new Error("ENOSPC"));

@@ -31,7 +31,7 @@ test.each(["manual", "auto"] as const)(
     expect((await update(world, { replicas: 1, minInSync: 1 })).replicas).toBeUndefined();
     await world.inSync(1);
     await world.until(() => holders(world).filter((id) => world.contents(id)["pear"]).length === 1);
-    await update(world, { replicas: 2 });
+    await update(world, { replicas: 2, minInSync: 1 });
     await world.inSync(2);
     await load.stop();
     expect(await world.findings(true)).toEqual([]);
@@ -87,7 +87,7 @@ test("a running node refuses a write across ranges only while the keyspace has r
     [2, "INVALID"],
     [1, "written"],
   ] as const) {
-    await update(world, { replicas });
+    await update(world, { replicas, minInSync: 1 });
     await world.pass(1_500);
     expect(await writeBoth()).toBe(outcome);
   }

@@ -55,7 +55,7 @@ class DiskWorld extends MoverWorld {
       return { key: utf8ToBytes(`k${at}`), value: VALUE };
     });
     for (const [namespace, count] of Object.entries(replicas)) {
-      await world.cadastre.ensureKeyspace(namespace, { ...terms, replicas: count });
+      await world.cadastre.ensureKeyspace(namespace, { ...terms, replicas: count, minInSync: 1 });
       store.write({ namespace, entries });
     }
     for (const id of "ab")

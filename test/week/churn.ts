@@ -81,7 +81,13 @@ export class Churn {
       await this.#app.client.keyspaces.enableShards({});
       await this.#app.ensureKeyspace("bare", { data: "none", partitions: 8, leaseMs: LEASE_MS });
       await this.#app.ensureKeyspace("jobs", { data: "none", partitions: 4, leaseMs: LEASE_MS });
-      const copies = { data: "local", replicas: 2, partitions: 2, leaseMs: LEASE_MS } as const;
+      const copies = {
+        data: "local",
+        replicas: 2,
+        minInSync: 1,
+        partitions: 2,
+        leaseMs: LEASE_MS,
+      } as const;
       await this.#app.ensureKeyspace("stored", copies);
       void this.#router.shards.run();
       for (const id of ["a", "b"]) await this.#join(machineOf(id));

@@ -31,7 +31,10 @@ export interface PlacementSettings {
 
 /** How a keyspace's copies are kept (law 38). An update leaves an omitted field unchanged. */
 export interface CopySettings {
-  /** No write is acknowledged with fewer in-sync copies, the owner's included. Default 1. */
+  /**
+   * No write is acknowledged with fewer in-sync copies, the owner's included. A new keyspace with
+   * three or more replicas gets 2, and one with two must state it. Absent in a record: 1.
+   */
   readonly minInSync?: number | undefined;
   /** How long repair waits for a node. Default: the larger of `reassignAfterMs` and 20 s. */
   readonly repairAfterMs?: number | undefined;
@@ -133,7 +136,7 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     byDefault: 1,
     needs: [COPIES_VERSION, "a minimum of in-sync copies"],
     flag: "--min-in-sync <n>",
-    help: "refuse writes with fewer in-sync copies (initially 1)",
+    help: "refuse writes with fewer in-sync copies (initially 2 from 3 replicas on; 2 must state it)",
   },
   repairAfterMs: {
     tag: 6,
@@ -165,6 +168,26 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
 };
 
 export const SETTING_NAMES = Object.keys(KEYSPACE_SETTINGS) as readonly SettingName[];
+
+/** The `minInSync` of a keyspace that gets this many replicas (law 57). Two have no default. */
+export function defaultMinInSync(replicas = 1): number | undefined {
+  if (replicas === 2) return undefined;
+  return replicas === 1 ? 1 : 2;
+}
+
+/** The settings of a new keyspace, with a default minimum above 1 filled in. */
+export function withDefaultMinimum<Settings extends OptionalSettings>(given: Settings): Settings {
+  const minInSync = defaultMinInSync(given.replicas || 1) ?? 1;
+  return given.minInSync || minInSync === 1 ? given : { ...given, minInSync };
+}
+
+/** The error for two replicas without a minimum. `option` is the caller's name for it. */
+export function unstatedMinimumText(option: string): string {
+  return (
+    `with two replicas, ${option} 2 stops writes while a node restarts, and 1 can lose ` +
+    `acknowledged writes; state ${option}, or use three replicas`
+  );
+}
 
 /** Builds an object with one member for each setting. */
 export function mapSettings<T>(

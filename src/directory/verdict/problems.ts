@@ -47,6 +47,7 @@ export type ProblemKind =
   | "storeFails"
   | "storeReplaced"
   | "copiesMissing"
+  | "minInSyncLow"
   | "moveStuck"
   | "serverDown"
   | "serverBehind"
@@ -236,6 +237,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `keyspace ${subject}: ${digits(count)} of ${digits(total)} copies missing`,
     "start any node that is down or add one with a mover, and follow the repair with " +
       "`cadastre move list`",
+  ],
+  minInSyncLow: ({ subject }) => [
+    "notice",
+    `keyspace ${subject}: a write may be acknowledged on one disk`,
+    `require two with \`${commandLine("keyspace update", [subject], { "min-in-sync": 2 })}\``,
   ],
   moveStuck: ({ count, subject }) => [
     "warning",

@@ -159,6 +159,21 @@ function checkMover({ copyTimeoutMs, mover, ...options }: JoinOptions): void {
   if (missing.length > 0) throw new TypeError(`mover lacks ${missing.join(", ")}; see RangeMover`);
 }
 
+/** Throws a TypeError if the node has joined for a keyspace of which it could get no range. */
+export function checkCanReplicate(
+  { id, keyspaces, mover }: JoinOptions,
+  records: ReadonlyMap<string, KeyspaceRecord>,
+): void {
+  for (const name of mover === undefined ? namedKeyspaces(keyspaces) : []) {
+    const { minInSync = 1 } = records.get(name) ?? {};
+    if (minInSync === 1) continue;
+    throw new TypeError(
+      `node ${id} has no mover, so it cannot replicate keyspace ${name}, whose writes need ` +
+        `${minInSync} copies; pass a store to join as mover, or use a keyspace without replicas`,
+    );
+  }
+}
+
 /** The time limits of a planned hand-over, within what timers can count. */
 export function drainTimesOf(
   options: Pick<JoinOptions, "drainMs" | "leaveTimeoutMs">,

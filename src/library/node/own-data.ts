@@ -14,7 +14,7 @@ import type { NodeData } from "../fence/stores/node-data.ts";
 import type { Host } from "../host.ts";
 import { lineageStoreOf } from "../replication/store/store-lineage.ts";
 import { checkNoOtherData } from "./implied-keyspace.ts";
-import { dataDirOf, type JoinOptions } from "./join-options.ts";
+import { checkCanReplicate, dataDirOf, type JoinOptions } from "./join-options.ts";
 
 type Records = ReadonlyMap<string, KeyspaceRecord>;
 
@@ -45,6 +45,7 @@ export async function openOwnData(
       records = await readKeyspaces(host, options);
     }
     dataDirOf(options, records, isWorker);
+    checkCanReplicate(options, records);
     if (implied !== undefined) {
       const store = await lineageStoreOf(options.mover, data);
       const epochs = options.epochs ?? data;

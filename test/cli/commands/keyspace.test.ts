@@ -167,7 +167,7 @@ test.each([
   ["--data none", 4, "exists with --data local"],
   ["--mode affinity", 4, "exists with --mode exclusive"],
   ["--replicas 2", 4, "exists with --replicas 3"],
-  ["--replicas 3 --min-in-sync 2", 4, "keyspace update kv --min-in-sync 2"],
+  ["--replicas 3 --min-in-sync 3", 4, "keyspace update kv --min-in-sync 3"],
 ])("a second create --if-not-exists with '%s' exits %d", async (flags, exit, words) => {
   const cluster = new VirtualCluster();
   await cluster.create("other");

@@ -26,25 +26,26 @@ test.each([
   ["update kv --repair-after 25h", "at most"],
 ])("`keyspace %s` is a usage error", async (line, text) => {
   const operator = new Operator();
-  await operator.must("keyspace create kv --replicas 2");
+  await operator.must("keyspace create kv --replicas 2 --min-in-sync 1");
   expect(failureOf(await operator.run(`keyspace ${line}`), 2)).toContain(text);
 });
 
-test.each([
-  ["3", true],
-  ["3 -o json", false],
-  ["3 --min-in-sync 1", false],
-  ["2", false],
-])("--replicas %s suggests a minimum on stderr: %s", async (options, isSuggested) => {
-  const { stderr, stdout } = await new Operator().run(`keyspace create kv --replicas ${options}`);
-  expect(stderr.includes("keyspace update kv --min-in-sync 2")).toBe(isSuggested);
-  expect(stdout).not.toContain("min-in-sync");
+test("three replicas get a minimum of 2, and two must state theirs", async () => {
+  const operator = new Operator();
+  expect(await operator.must("keyspace create kv --replicas 3")).toContain("at least 2 in sync");
+  await operator.must("keyspace create one");
+  for (const line of ["create two --replicas 2", "update one --replicas 2"])
+    expect(failureOf(await operator.run(`keyspace ${line}`), 2)).toContain("State --min-in-sync");
+  await operator.must("keyspace create two --replicas 2 --min-in-sync 1");
+  await operator.must("keyspace create two --replicas 2 --if-not-exists");
 });
 
 async function replicated(): Promise<Movers> {
   const movers = new Movers();
   await movers.start("a", "b");
-  await movers.operator.must("keyspace create kv --lease 3s --placement auto --replicas 2");
+  await movers.operator.must(
+    "keyspace create kv --lease 3s --placement auto --replicas 2 --min-in-sync 1",
+  );
   await movers.operator.wait(3_000);
   return movers;
 }
@@ -105,6 +106,23 @@ test("one command goes from one copy to three, and sets the minimum once they ar
   await operator.wait(60_000);
   expect((await movers.layout()).join(" ")).toMatch(/^(.):\1 (.):\2$/);
   expect(["a", "b", "c"].reduce((sum, id) => sum + movers.disk(id).size, 0)).toBe(2);
+});
+
+test("an update from one copy returns at once, and the cluster raises the minimum", async () => {
+  const movers = new Movers();
+  const { operator } = movers;
+  await movers.start("a", "b");
+  await operator.must("keyspace create kv --lease 3s --placement auto");
+  expect(await operator.must("keyspace update kv --replicas 3")).toContain(
+    "once no copy is missing",
+  );
+  await operator.wait(10_000);
+  expect(await operator.json("keyspace list")).toMatchObject({
+    keyspaces: [{ minInSync: 1, pendingMinInSync: 2 }],
+  });
+  await movers.start("c");
+  await operator.wait(10_000);
+  expect(await operator.json("keyspace list")).toMatchObject({ keyspaces: [{ minInSync: 2 }] });
 });
 
 test("the minimum stays as it is if no node can take the new copies", async () => {

@@ -11,10 +11,25 @@ const IMPORT = "import map --keyspace kv --apply --as node-1=a --as node-2=y --a
 async function imported(...nodes: string[]): Promise<Movers> {
   const movers = new Movers();
   movers.operator.input = LISTING;
-  await movers.operator.must(IMPORT);
+  await movers.operator.must(`${IMPORT} --min-in-sync 1`);
   await movers.start("b", "c", ...nodes);
   return movers;
 }
+
+test.each([
+  ['"a","b","c"', "", { replicas: 3, minInSync: 2 }],
+  ['"a","b"', " --min-in-sync 2", { replicas: 2, minInSync: 2 }],
+  ['"a","b"', "", "State --min-in-sync"],
+  ['"a"', " --min-in-sync 2", "above the number of copies, 1"],
+])("a map with the replicas %s%s gets its minimum, or is refused", async (ids, flag, expected) => {
+  const { operator } = new Movers();
+  operator.input = `{"owner":"a","replicas":[${ids}]}`;
+  const { exitCode, stderr } = await operator.run(`import map --keyspace kv --apply${flag}`);
+  const keyspaces = typeof expected === "string" ? [] : [expected];
+  expect(await operator.json("keyspace list")).toMatchObject({ keyspaces });
+  const words = typeof expected === "string" ? expected : "created keyspace";
+  expect([exitCode, stderr]).toEqual([keyspaces.length ? 0 : 2, expect.stringContaining(words)]);
+});
 
 test("replicas are shown before any of their nodes has registered", async () => {
   const { operator } = await imported();
@@ -84,7 +99,7 @@ test("a listed node that fails a copy is not tried again for each of its other r
       JSON.stringify({ start, end: bounds[at + 1], owner: "a", replicas: ["a", "z"] }),
     )
     .join("\n");
-  await operator.must("import map --keyspace kv --apply");
+  await operator.must("import map --keyspace kv --apply --min-in-sync 1");
   await movers.start("a", "b");
   await operator.wait(COPY_TUNING.intendedWaitMs + 20_000);
   let failures = 0;

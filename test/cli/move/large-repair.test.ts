@@ -7,7 +7,7 @@ test("copies are built and replaced without waiting for ticks", async () => {
   const count = TUNING.looksMax + 100;
   const movers = new Movers();
   await movers.start("a");
-  const options = `--kind hash --partitions ${count} --replicas 2`;
+  const options = `--kind hash --partitions ${count} --replicas 2 --min-in-sync 1`;
   await movers.operator.must(`keyspace create kv --lease 3s --placement auto ${options}`);
   await movers.operator.wait(3_000);
   await movers.operator.must("keyspace update kv --placement manual --repair-after 0s");

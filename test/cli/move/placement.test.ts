@@ -52,7 +52,7 @@ test("nodes without a mover neither give nor get ranges with local data", async 
 
 test.each(["auto", "manual"])("with %s placement a replica takes over", async (placement) => {
   const movers = await cluster(
-    `--placement ${placement} --replicas 2 --repair-after 0s`,
+    `--placement ${placement} --replicas 2 --min-in-sync 1 --repair-after 0s`,
     "a",
     "b",
     "c",
@@ -73,7 +73,7 @@ test.each(["auto", "manual"])("with %s placement a replica takes over", async (p
 });
 
 test("a range waits for its in-sync copy, and never goes to one that fell behind", async () => {
-  const movers = await cluster("--placement auto --replicas 2", "a", "b");
+  const movers = await cluster("--placement auto --replicas 2 --min-in-sync 1", "a", "b");
   const { operator } = movers;
   await movers.kill("b");
   await operator.wait(1_000);
@@ -113,7 +113,12 @@ test("copies and owners even out within the zone rule, and then rest", async () 
 });
 
 test("a node that shuts down hands over to replicas, and copies nothing", async () => {
-  const movers = await cluster(`${AUTO} 3 --replicas 2 --reassign-after 1m`, "a", "b", "c");
+  const movers = await cluster(
+    `${AUTO} 3 --replicas 2 --min-in-sync 1 --reassign-after 1m`,
+    "a",
+    "b",
+    "c",
+  );
   const { operator } = movers;
   expect((await operator.run("node can-stop a b")).stdout).toMatch(/cannot be stopped now:\n {2}a/);
   await operator.must("node can-stop a");
@@ -126,7 +131,7 @@ test("a node that shuts down hands over to replicas, and copies nothing", async 
 });
 
 test("status names the copies that are missing, until they are rebuilt", async () => {
-  const movers = await cluster("--placement auto --replicas 2", "a");
+  const movers = await cluster("--placement auto --replicas 2 --min-in-sync 1", "a");
   const { operator } = movers;
   expect(await operator.json("status")).toMatchObject({
     verdict: "degraded",
@@ -139,7 +144,11 @@ test("status names the copies that are missing, until they are rebuilt", async (
 });
 
 test("the replicas of an owner that comes back without its mover stop counting", async () => {
-  const movers = await cluster("--placement auto --replicas 2 --reassign-after 1m", "a", "b");
+  const movers = await cluster(
+    "--placement auto --replicas 2 --min-in-sync 1 --reassign-after 1m",
+    "a",
+    "b",
+  );
   await movers.kill("a");
   movers.without.add("a");
   await movers.start("a");
@@ -148,7 +157,7 @@ test("the replicas of an owner that comes back without its mover stop counting",
 });
 
 test("a range that was re-onboarded to a node that died at once waits for that node", async () => {
-  const movers = await cluster("--placement auto --replicas 2", "a", "b");
+  const movers = await cluster("--placement auto --replicas 2 --min-in-sync 1", "a", "b");
   const { operator } = movers;
   await Promise.all([movers.kill("a"), movers.kill("b")]);
   await movers.start("c");
@@ -162,7 +171,12 @@ test("a range that was re-onboarded to a node that died at once waits for that n
 });
 
 test("a repair does not wait for the session of a dead node to end", async () => {
-  const movers = await cluster(`${AUTO} 6 --replicas 2 --repair-after 0s`, "a", "b", "c");
+  const movers = await cluster(
+    `${AUTO} 6 --replicas 2 --min-in-sync 1 --repair-after 0s`,
+    "a",
+    "b",
+    "c",
+  );
   await movers.kill("c");
   await movers.operator.wait(6_500);
   expect((await spread(movers)).copies).toBe("a6 b6");
@@ -170,7 +184,7 @@ test("a repair does not wait for the session of a dead node to end", async () =>
 });
 
 test("a dry run agrees with the grant on which nodes have a replicated range", async () => {
-  const movers = await cluster(`${AUTO} 1 --replicas 2`, "a", "b");
+  const movers = await cluster(`${AUTO} 1 --replicas 2 --min-in-sync 1`, "a", "b");
   await movers.start("c");
   const replica = (await spread(movers)).owners === "a1" ? "b" : "a";
   const exitCodes: number[] = [];

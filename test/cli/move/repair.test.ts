@@ -42,7 +42,7 @@ test.each([
 test.each([true, false])(
   "a dead node's copy is replaced after the delay (idle: %s)",
   async (isIdle) => {
-    const movers = await cluster("--replicas 2", "abc");
+    const movers = await cluster("--replicas 2 --min-in-sync 1", "abc");
     movers.isIdle = isIdle;
     await movers.kill("b");
     expect(await layoutAfter(movers, 18_000)).not.toContain("c");
@@ -59,7 +59,7 @@ test.each([true, false])(
 );
 
 test("failed attempts to give a copy back do not restart the delay", async () => {
-  const movers = await cluster("--replicas 2", "abc");
+  const movers = await cluster("--replicas 2 --min-in-sync 1", "abc");
   movers.deaf.add("b");
   expect(await layoutAfter(movers, 18_000)).toBe("a:a");
   expect(await layoutAfter(movers, 6_000)).toBe("a:ac");
@@ -68,12 +68,12 @@ test("failed attempts to give a copy back do not restart the delay", async () =>
 test("a new range does not wait for a node that failed to take its first copy", async () => {
   const movers = new Movers();
   movers.deaf.add("b");
-  await cluster("--replicas 2", "abc", movers);
+  await cluster("--replicas 2 --min-in-sync 1", "abc", movers);
   expect(await layoutAfter(movers, 1_000)).toBe("a:ac");
 });
 
 test.each(["remove", "drain"])("`node %s` ends the delay", async (verb) => {
-  const movers = await cluster("--replicas 2 --repair-after 1h", "abc");
+  const movers = await cluster("--replicas 2 --min-in-sync 1 --repair-after 1h", "abc");
   movers.isIdle = true;
   await movers.kill("b");
   expect(await layoutAfter(movers, 40_000)).toBe("a:ab");
@@ -126,14 +126,16 @@ test.each([
 ])("an owner that does not reach %j gets the layout %s", async (unreachable, layout) => {
   const movers = new Movers();
   movers.says.set("a", { unreachable });
-  expect(await (await cluster("--replicas 2", "abc", movers)).layout()).toEqual([layout]);
+  expect(await (await cluster("--replicas 2 --min-in-sync 1", "abc", movers)).layout()).toEqual([
+    layout,
+  ]);
 });
 
 test.each([
   ["a minute has passed", [], 50_000],
   ["it reaches the owner", ["b"], 80_000],
 ])("a node that stepped down gets nothing for balance until %s", async (_, unreachable, ms) => {
-  const movers = await cluster("--split-at m --replicas 2", "ab");
+  const movers = await cluster("--split-at m --replicas 2 --min-in-sync 1", "ab");
   movers.stepDown("a", "b");
   movers.says.set("a", { unreachable });
   expect(await layoutAfter(movers, ms)).toBe("b:ab b:ab");
@@ -161,7 +163,7 @@ test("can-stop objects when too few copies would be left for writes", async () =
 
 test("ranges below their minimum get the move slots first", async () => {
   const options = "--kind hash --partitions 20 --replicas 3";
-  const movers = await cluster(options, "a");
+  const movers = await cluster(`${options} --min-in-sync 1`, "a");
   await movers.operator.must(`keyspace create safe --placement auto ${options} --min-in-sync 2`);
   await movers.operator.wait(3_000);
   movers.slow = () => ({ event: "copying" });

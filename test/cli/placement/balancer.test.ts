@@ -23,7 +23,7 @@ test("settings and a pause show in status, plan and explain", async () => {
 
 test.each([
   ["moves", "--replicas 1", 1],
-  ["hand-overs to replicas", "--replicas 2", 0],
+  ["hand-overs to replicas", "--replicas 2 --min-in-sync 1", 0],
 ])(
   "local data is balanced by %s",
   async (_, replicas, moveCount) => {

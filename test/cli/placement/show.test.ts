@@ -32,7 +32,7 @@ describe("keyspace create", () => {
   test.each([
     ["", true],
     [" --data none", false],
-    [" --replicas 2", false],
+    [" --replicas 2 --min-in-sync 1", false],
   ])("with automatic placement%s, it says who grants", async (flags, waitsForNode) => {
     const operator = await clusterOf("a");
     const { stderr } = await operator.run(`keyspace create demo --placement auto${flags}`);

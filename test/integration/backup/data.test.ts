@@ -38,7 +38,10 @@ test("only an admin exports and imports, with a certificate or a token", async (
     flagsOf({ ca: pki.ca, tokenFile: pki.write(await pki.token({ cadastre_role: role })) });
   const create = "--data local --placement auto --kind range";
   await verbs.must(`keyspace create kv ${create} --split-at m`, ...asAdmin);
-  await verbs.must(`keyspace create copy ${create} --split-at c,t --replicas 2`, ...asAdmin);
+  await verbs.must(
+    `keyspace create copy ${create} --split-at c,t --replicas 2 --min-in-sync 1`,
+    ...asAdmin,
+  );
   await verbs.must("shard split --keyspace kv --at m --wait --yes", ...asAdmin);
 
   const nodes = new Map<string, (claim: Claim, value?: Buffer) => ReturnType<StorageNode["run"]>>();

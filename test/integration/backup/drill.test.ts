@@ -142,7 +142,12 @@ test("no acknowledged write is lost and no epoch repeats", { timeout: 600_000 },
   ports = await freePorts(NODES.length);
   const first = await prepareCluster();
   const cadastre = await startServers(first);
-  await cadastre.ensureKeyspace("kv", { partitions: PARTITIONS, replicas: 2, leaseMs: LEASE_MS });
+  await cadastre.ensureKeyspace("kv", {
+    partitions: PARTITIONS,
+    replicas: 2,
+    minInSync: 1,
+    leaseMs: LEASE_MS,
+  });
   await Promise.all(NODES.map((id) => startNode(first, id)));
   const earlier = await startLoad(cadastre);
   await expectService("start", 0);

@@ -22,7 +22,10 @@ try {
     const line = `demo node ${id} --zone ${zone} --listen 127.0.0.1:${ports[index]}`;
     nodes.push(await verbs.startNode(line, path.join(cluster.dir, id)));
   }
-  await verbs.must("keyspace create accounts --placement auto --replicas 2 --split-at", splitKeys);
+  await verbs.must(
+    "keyspace create accounts --placement auto --replicas 2 --min-in-sync 1 --split-at",
+    splitKeys,
+  );
   await verbs.must("shard enable --yes");
   await verbs.must("shard split --keyspace accounts --at n --wait");
   nodes.push(verbs.spawn("demo load --duration 2m --rate 200"));

@@ -25,6 +25,7 @@ beforeAll(async () => {
   await cadastre.ensureKeyspace("kv", {
     kind: "range",
     replicas: 2,
+    minInSync: 1,
     leaseMs: 4_000,
     repairAfterMs: 0,
   });

@@ -85,7 +85,9 @@ export class VirtualNodes {
 
   async create(options: KeyspaceOptions = {}, name = "kv"): Promise<void> {
     const settings = { partitions: 12, data: "none", leaseMs: LEASE_MS, ...options } as const;
-    await this.run(this.cadastre.ensureKeyspace(name, settings));
+    // Two replicas have no default.
+    const minimum = options.replicas === 2 && { minInSync: 1 };
+    await this.run(this.cadastre.ensureKeyspace(name, { ...minimum, ...settings }));
   }
 
   async join(id: string, more: Partial<JoinOptions> = {}): Promise<StorageNode> {

@@ -48,6 +48,8 @@ export class World {
       data: "none",
       leaseMs: LEASE_MS,
       placement: "manual",
+      // Two replicas have no default.
+      ...(options.replicas === 2 && { minInSync: 1 }),
       ...options,
     });
   }

@@ -129,7 +129,7 @@ test.each(["overwritten", "deleted"])(
 test.each(["bc", "cb"])(
   "after an accepted loss, the retired copy with the last write wins (%s)",
   async (order) => {
-    const world = await MoverWorld.start("abc", { replicas: 3 });
+    const world = await MoverWorld.start("abc", { replicas: 3, minInSync: 1 });
     const cut = new Set<string>();
     world.fault = ({ to }) => (cut.has(to) ? SILENCE : undefined);
     await world.append("apple", "1");

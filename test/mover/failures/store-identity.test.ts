@@ -77,7 +77,7 @@ test("swapped stores are neither served nor touched, and are whole when they are
 });
 
 test("replicas on swapped stores get no writes, and catch up on their own stores", async () => {
-  const world = await MoverWorld.start("abc", { replicas: 3 });
+  const world = await MoverWorld.start("abc", { replicas: 3, minInSync: 1 });
   await world.append("apple", "red");
   const [a, b] = [world.store("a"), world.store("b")];
   await restartOn(world, { a: b, b: a });
@@ -152,8 +152,8 @@ test("an empty store is refilled from replicas, but does not become their last c
 
 test.each([
   [{}, "--"],
-  [{ replicas: 3 }, "--"],
-  [{ replicas: 3, minInSync: 2 }, "aa"],
+  [{ replicas: 3, minInSync: 1 }, "--"],
+  [{ replicas: 3 }, "aa"],
   [{ data: "shared" }, "aa"],
 ] as const)("new ranges with %j have the owners %s until the acceptance", async (terms, first) => {
   const world = await MoverWorld.start("a");

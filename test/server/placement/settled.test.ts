@@ -27,7 +27,7 @@ const KEYSPACES: Record<string, KeyspaceOptions> = {
   two: { partitions: 2, reassignAfterMs: 4_000 },
   racked: { partitions: 3, requiredLabels: { rack: "1" } },
   local: { partitions: 3, data: "local" },
-  copied: { partitions: 3, data: "local", replicas: 2, repairAfterMs: 3_000 },
+  copied: { partitions: 3, data: "local", replicas: 2, minInSync: 1, repairAfterMs: 3_000 },
 };
 const NAMES = Object.keys(KEYSPACES);
 

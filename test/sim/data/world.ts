@@ -157,7 +157,7 @@ export class DataWorld {
 
   createKeyspace(name: string, options: KeyspaceOptions): Promise<KeyspaceRecord> {
     const { minInSync = 1, replicas = 1 } = this.options;
-    const copies = { ...(replicas > 1 && { replicas }), ...(minInSync > 1 && { minInSync }) };
+    const copies = replicas > 1 && { replicas, minInSync };
     return this.cadastre.ensureKeyspace(name, { leaseMs: LEASE_MS, ...copies, ...options });
   }
 

@@ -24,6 +24,8 @@ import { noteNotJoined } from "../directory/not-joined.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { addExamples } from "../../messages/help.ts";
+import { KEYSPACE_SETTINGS } from "../../../common/base/keyspace-settings.ts";
+import { optionOf } from "../keyspace/setting-options.ts";
 import { ownerIdError, withOwnerIdFinding, withReplicaLimitFinding } from "./owner-ids.ts";
 import { readText } from "./read-input.ts";
 import { sendImport } from "./send-import.ts";
@@ -38,6 +40,7 @@ interface ImportVerbOptions {
   readonly as?: Readonly<Record<string, string>>;
   readonly data?: KeyspaceRecord["dataKind"];
   readonly replicas: boolean;
+  readonly minInSync?: number;
   readonly extend?: boolean;
   readonly datacenter?: string;
 }
@@ -78,6 +81,7 @@ export function importCommand(world: VerbWorld): CommandModule {
           "--no-replicas",
           "import only the owners, and ignore the replicas that the file lists",
         )
+        .addOption(optionOf(KEYSPACE_SETTINGS.minInSync))
         .option("--extend", "extend the first and last range to the ends of the keyspace")
         .option("--datacenter <name>", "cassandra-ring: only this datacenter's tokens")
         .action((file: string, options: ImportVerbOptions) =>
@@ -151,6 +155,7 @@ async function apply(
       return await sendImport(client, map, {
         keyspace: options.keyspace,
         dataKind: options.data,
+        minInSync: options.minInSync,
         importId: `import-${randomUUID()}`,
         call,
         signal: interrupt.signal,

@@ -9,10 +9,11 @@ import type { CommitImportAnswer, KeyspaceRecord } from "../../../common/wire/ap
 import { EXIT } from "../../../common/wire/errors.ts";
 import { LEASE_MS_DEFAULT, RENEWALS_PER_LEASE } from "../../../common/wire/limits.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
-import { CliError, failureOf } from "../../messages/failure.ts";
+import { CliError, failureOf, usageError } from "../../messages/failure.ts";
 import { ofOneCall } from "../../messages/follow-up.ts";
 import { countText, groupDigits } from "../../render/table.ts";
 import { importParts } from "./import-parts.ts";
+import { unstatedMinimum } from "../keyspace/copy-options.ts";
 import { partingText } from "../keyspace/tenants.ts";
 
 const ABORT_DEADLINE_MS = 2_000;
@@ -21,6 +22,8 @@ export interface SendImportOptions {
   readonly keyspace: string;
   /** An existing keyspace must have this data kind. Undefined: any, and "local" for a new one. */
   readonly dataKind: KeyspaceRecord["dataKind"] | undefined;
+  /** An existing keyspace must have at least this minimum. Undefined: the default. */
+  readonly minInSync?: number | undefined;
   /** Made by the caller, never reused. */
   readonly importId: string;
   readonly call: CallOptions;
@@ -70,6 +73,15 @@ async function ensureKeyspace(
         exit: EXIT.conflict,
       });
     }
+    const { minInSync: wanted = 1 } = options;
+    if ((found.minInSync ?? 1) < wanted) {
+      const update = commandLine("keyspace update", [found.name], { "min-in-sync": wanted });
+      throw new CliError({
+        message: `keyspace ${found.name} has --min-in-sync ${found.minInSync ?? 1}`,
+        remedy: `leave --min-in-sync out, or raise it with \`${update}\``,
+        exit: EXIT.conflict,
+      });
+    }
     const misfit = misfitOf(found, map);
     if (misfit === undefined) {
       noteCopyCount(found, replicas, options);
@@ -85,7 +97,13 @@ async function ensureKeyspace(
     });
   }
   if (options.signal.aborted) throw interrupted();
-  const { dataKind = "local" } = options;
+  const { dataKind = "local", minInSync } = options;
+  const copyCount = dataKind === "local" ? Math.max(1, replicas) : 1;
+  if (copyCount === 2 && minInSync === undefined) throw unstatedMinimum();
+  if ((minInSync ?? 1) > copyCount) {
+    const message = `--min-in-sync: ${minInSync} is above the number of copies, ${copyCount}`;
+    throw usageError(message, `give at most ${copyCount}`);
+  }
   const { keyspace } = await client.keyspaces.createKeyspace(
     {
       name: options.keyspace,
@@ -93,7 +111,8 @@ async function ensureKeyspace(
       hashFunction: map.hashFunction,
       leaseMode: "exclusive",
       dataKind,
-      replicas: dataKind === "local" && replicas > 1 ? replicas : undefined,
+      replicas: copyCount > 1 ? copyCount : undefined,
+      minInSync,
       leaseDurationMs: LEASE_MS_DEFAULT,
       renewIntervalMs: Math.floor(LEASE_MS_DEFAULT / RENEWALS_PER_LEASE),
     },

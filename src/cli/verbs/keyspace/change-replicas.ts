@@ -1,9 +1,12 @@
 // `keyspace update --replicas`. A higher `--min-in-sync` beside it is set only once the new copies
-// are in sync, because until then it would refuse every write.
+// are in sync, because until then it would refuse every write. From cluster version 8 the cluster
+// does that by itself, so an interrupted command loses nothing.
+import { defaultMinInSync } from "../../../common/base/keyspace-settings.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
-import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
+import type { KeyspaceRecord, UpdateKeyspaceRequest } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
 import type { CliContext } from "../../context.ts";
@@ -11,7 +14,7 @@ import { findKeyspace } from "../directory/keyspaces.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { afterChange, poll } from "../../messages/follow-up.ts";
 import type { VerbWorld } from "../../verb-world.ts";
-import { advice, type Options, settingsOf } from "./copy-options.ts";
+import { type Options, settingsOf, unstatedMinimum } from "./copy-options.ts";
 
 const POLL_MS = 1_000;
 const POLLS_PER_NOTE = 10;
@@ -20,7 +23,7 @@ const IDLE_POLLS_MAX = 30;
 
 export interface Change {
   readonly now: Pick<KeyspaceRecord, "replicas" | "minInSync" | "repairAfterMs">;
-  readonly minInSyncLater?: number;
+  readonly minInSyncLater?: number | undefined;
 }
 
 export interface Waiting {
@@ -45,15 +48,32 @@ export function changeOf(before: KeyspaceRecord, options: Options): Change | und
       `add --min-in-sync ${replicas}, or give at least ${minInSync}`,
     );
   }
-  if (minInSync <= present) return { now: { ...settings, replicas } };
-  return { now: { ...settings, replicas, minInSync: undefined }, minInSyncLater: minInSync };
+  const { replicas: had = 1 } = before;
+  const wanted = options.minInSync ?? (had === 1 ? defaultMinInSync(replicas) : present);
+  if (wanted === undefined) throw unstatedMinimum();
+  if (wanted <= present) return { now: { ...settings, replicas } };
+  // The cluster would apply at once a minimum that the earlier number of replicas allows.
+  const stated = wanted > had ? options.minInSync : undefined;
+  return { now: { ...settings, replicas, minInSync: stated }, minInSyncLater: wanted };
 }
 
-export function warnings(
+/** Below cluster version 8, an update cannot carry a minimum that waits for its new replicas. */
+export async function send(
+  { call, client }: Pick<Waiting, "call" | "client">,
   before: KeyspaceRecord,
-  after: KeyspaceRecord,
-  options: Options,
-): string[] {
+  request: Pick<UpdateKeyspaceRequest, "keyspace"> & Change["now"],
+): Promise<KeyspaceRecord> {
+  try {
+    return (await client.keyspaces.updateKeyspace(request, call)).keyspace;
+  } catch (error) {
+    const isEarly = error instanceof CoordinationError && error.refusal.field === "min_in_sync";
+    if (!isEarly || request.replicas === undefined) throw error;
+    const minInSync = before.minInSync ?? 1;
+    return (await client.keyspaces.updateKeyspace({ ...request, minInSync }, call)).keyspace;
+  }
+}
+
+export function warnings(before: KeyspaceRecord, after: KeyspaceRecord): string[] {
   const [from, to] = [before.replicas ?? 1, after.replicas ?? 1];
   if (from === to) return [];
   const lines = [
@@ -66,7 +86,7 @@ export function warnings(
   if (from === 1) {
     lines.push("Warning: a runAll that writes to several ranges is now refused with INVALID.");
   }
-  return to > from && (after.minInSync ?? 1) === 1 ? [...lines, ...advice(after, options)] : lines;
+  return lines;
 }
 
 /** Waits for as long as copies are being built. */
@@ -93,7 +113,10 @@ export async function raiseMinimum(
       const line = commandLine("keyspace update", [name], again);
       throw new CliError({
         message: `${done}, but --min-in-sync is not, because copies are not being built`,
-        remedy: `see \`cadastre status\`, then run \`${line}\``,
+        remedy:
+          keyspace.pendingMinInSync === undefined
+            ? `see \`cadastre status\`, then run \`${line}\``
+            : "see `cadastre status`; the cluster raises it once no copy is missing",
         exit: EXIT.unavailable,
       });
     }

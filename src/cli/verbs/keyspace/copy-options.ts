@@ -1,8 +1,9 @@
 // The options of `keyspace create` and `keyspace update` that say how many copies a range has, how
 // many a write needs, and when a lost one is rebuilt.
-import { commandLine } from "../../../common/base/text/command-line.ts";
+import { unstatedMinimumText } from "../../../common/base/keyspace-settings.ts";
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
-import { usageError } from "../../messages/failure.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
+import { type CliError, usageError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
 
 export interface Options {
@@ -34,21 +35,25 @@ export function settingsOf(
   };
 }
 
-/** Advice for a new keyspace that could require two copies and still outlast the loss of a node. */
-export function advice({ name, replicas = 1 }: KeyspaceRecord, options: Options): string[] {
-  if (replicas < 3 || options.minInSync !== undefined) return [];
-  return [
-    "An owner that loses its replicas acknowledges writes with one copy. " +
-      `To require two: ${commandLine("keyspace update", [name], { "min-in-sync": 2 })}`,
-  ];
+/** Words the cluster's error about two replicas without a minimum for the command line. */
+export function inFlagWords(error: unknown): never {
+  const isUnstated =
+    error instanceof CoordinationError && error.refusal.metadata["cause"] === "unstatedMinimum";
+  throw isUnstated ? unstatedMinimum() : error;
+}
+
+export function unstatedMinimum(): CliError {
+  const [message = "", remedy = ""] = unstatedMinimumText("--min-in-sync").split("; ");
+  return usageError(message, remedy);
 }
 
 export function dataText(keyspace: KeyspaceRecord): string {
-  const { dataKind, minInSync = 1, repairAfterMs, replicas = 1 } = keyspace;
+  const { dataKind, minInSync = 1, pendingMinInSync, repairAfterMs, replicas = 1 } = keyspace;
   return [
     dataKind,
     ...(replicas > 1 ? [`${replicas} replicas`] : []),
     ...(minInSync > 1 ? [`at least ${minInSync} in sync`] : []),
+    ...(pendingMinInSync ? [`at least ${pendingMinInSync} in sync once no copy is missing`] : []),
     ...(repairAfterMs === undefined ? [] : [`repaired after ${durationToText(repairAfterMs)}`]),
   ].join(", ");
 }

@@ -214,13 +214,14 @@ async function updateKeyspace(
     const copying = resizing.changeOf(before, options);
     const request = { keyspace: name, ...given, ...terms, ...placement, ...copying?.now };
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
-    let { keyspace } = changesRecord
-      ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
+    let keyspace = changesRecord
+      ? await resizing.send({ client, call }, before, request).catch((error: unknown) => {
           throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
         })
-      : { keyspace: before };
-    for (const line of resizing.warnings(before, keyspace, options)) context.note(line);
-    if (copying?.minInSyncLater !== undefined) {
+      : before;
+    for (const line of resizing.warnings(before, keyspace)) context.note(line);
+    const isLeftToCluster = options.minInSync === undefined && keyspace.pendingMinInSync;
+    if (copying?.minInSyncLater !== undefined && !isLeftToCluster) {
       const parts = { world, context, client, call };
       keyspace = await resizing.raiseMinimum(parts, name, copying.minInSyncLater);
     }
@@ -266,7 +267,7 @@ async function createUnlessPresent(
     const { reason } = failureOf(error);
     // A keyspace that was merged into one range looks unfinished, but refuses new boundaries.
     const exists = reason === "ALREADY_EXISTS" || reason === "ALREADY_GRANTED";
-    if (!exists || options.ifNotExists !== true) throw error;
+    if (!exists || options.ifNotExists !== true) copies.inFlagWords(error);
   }
   await acceptExisting(world, context, name, given);
 }
@@ -306,7 +307,7 @@ async function createKeyspace(
         [`data ${copies.dataText(made)}`, tenantsText(made) ?? []].flat().join(", ") +
         (isAuto ? `, placement ${placementText(made)}.` : "."),
     });
-    for (const line of [...nextSteps(made), ...copies.advice(made, options)]) context.note(line);
+    for (const line of nextSteps(made)) context.note(line);
   });
 }
 

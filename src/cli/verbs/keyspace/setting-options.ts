@@ -24,7 +24,7 @@ export function settingsOfFlags(options: object): OptionalSettings {
   return givenSettings(all as OptionalSettings);
 }
 
-function optionOf({ flag, help, values }: Setting): Option {
+export function optionOf({ flag, help, values }: Setting): Option {
   const option = new Option(flag, help);
   switch (values.kind) {
     case "count":

@@ -13,6 +13,7 @@ import {
   type OptionalSettings,
   type SettingValues,
   versionNeeded,
+  withDefaultMinimum,
 } from "../../base/keyspace-settings.ts";
 import {
   ITEMS_MAX,
@@ -85,6 +86,8 @@ export interface KeyspaceRecord extends OptionalSettings {
   readonly replicas?: number | undefined;
   /** An update has changed `replicas` since the keyspace was created. */
   readonly replicasUpdated?: boolean | undefined;
+  /** `minInSync` is raised to this once no copy is missing. */
+  readonly pendingMinInSync?: number | undefined;
   /** In-sync copies that the ranges lack together. Absent: none. */
   readonly missingCopies?: number | undefined;
   /** Only if shard splits have divided it: in key order. `group` is then that of the first. */
@@ -160,6 +163,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   partitions: optional(uint32()),
   uncounted: flag,
   replicasUpdated: flag,
+  pendingMinInSync: optional(uint32()),
 });
 
 export interface CreateKeyspaceRequest extends OptionalSettings {
@@ -198,7 +202,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     retry: "requestId",
     group: "root",
     needs: (request) => {
-      const needed = versionNeeded(chosenSettings(request));
+      const needed = versionNeeded(chosenSettings(withDefaultMinimum(request)));
       if (needed !== undefined && needed[0] >= MOVES_VERSION) return needed;
       if (request.shard) return [MOVES_VERSION, "choosing a keyspace's shard"];
       return request.splitKeys?.length ? [PLACEMENT_VERSION, "automatic placement"] : needed;
@@ -232,6 +236,8 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
       },
     ),
     answer: keyspaceAnswer,
+    // A server of 0.6.0 would take an absent minimum for 1.
+    complete: withDefaultMinimum,
   },
 );
 

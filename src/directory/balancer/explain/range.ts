@@ -190,7 +190,7 @@ function awaitDataText(
     silent: "check that it runs",
     storeFails: "free or replace its disk",
     newStore: "mount its volume and restart it",
-    tooOld: "upgrade it, or lower --min-in-sync",
+    tooOld: "start it with a mover, or lower --min-in-sync",
   };
   return `${waits} ${OBSTACLES[obstacle]}; ${remedies[obstacle]}`;
 }

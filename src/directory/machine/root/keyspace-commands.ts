@@ -2,7 +2,7 @@
  * The commands that set a keyspace's fields. keyspaces.ts applies them.
  */
 
-import type { GroupId } from "../../../common/base/brands.ts";
+import type { GroupId, Revision } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import type { KeyspaceFields, KeyspaceSettings, PlacementPolicy } from "./types.ts";
 
@@ -32,6 +32,16 @@ export interface UpdateKeyspace extends ReleasedGroups {
   readonly renewIntervalMs: number;
   /** From cluster version 7. */
   readonly fields?: KeyspaceFields | undefined;
+  /** A minimum that only the new replicas can meet waits for them. From cluster version 8. */
+  readonly defersMinimum?: boolean | undefined;
+}
+
+/** No copy is missing, so the pending minimum takes effect. From cluster version 8. */
+export interface RaiseMinInSync {
+  readonly kind: "raiseMinInSync";
+  readonly keyspaceId: number;
+  /** That of the record whose copies were counted. With another one, nothing changes. */
+  readonly replicasRevision: Revision;
 }
 
 export interface Profile {

@@ -37,6 +37,7 @@ export const keyspaceFieldsCodec: Codec<KeyspaceFields> = tagged<KeyspaceFields>
   purgesData: [105, bool],
   updatedRevision: [106, brandedUint<Revision>()],
   replicasRevision: [107, brandedUint<Revision>()],
+  pendingMinInSync: [172, uint],
 });
 
 function codecOf(values: SettingValues): Codec<unknown> {

@@ -4,10 +4,11 @@
  * marked "ready" here.
  */
 
-import type { GroupId } from "../../../common/base/brands.ts";
+import type { GroupId, Revision } from "../../../common/base/brands.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import {
   COPIES_VERSION,
+  DURABILITY_VERSION,
   KEYSPACE_FIELDS_VERSION,
   MOVES_VERSION,
   PLACEMENT_VERSION,
@@ -21,8 +22,9 @@ import {
   struct,
   uint,
 } from "../../../common/base/codec.ts";
+import { defaultMinInSync } from "../../../common/base/keyspace-settings.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
-import type { CreateKeyspace, UpdateKeyspace } from "./keyspace-commands.ts";
+import type { CreateKeyspace, RaiseMinInSync, UpdateKeyspace } from "./keyspace-commands.ts";
 import { keyspaceFieldsCodec, markedAsDeleting } from "./keyspace-fields.ts";
 import {
   fieldsOf,
@@ -44,7 +46,12 @@ import {
 declare module "./commands.ts" {
   interface RootFeatures {
     keyspaces: {
-      command: CreateKeyspace | MarkKeyspaceReady | UpdateKeyspace | DeleteKeyspace;
+      command:
+        | CreateKeyspace
+        | MarkKeyspaceReady
+        | UpdateKeyspace
+        | RaiseMinInSync
+        | DeleteKeyspace;
       result: KeyspaceRecorded;
     };
   }
@@ -85,6 +92,12 @@ export const KEYSPACES_MAX = 1_000;
 
 const groupCodec = brandedUint<GroupId>();
 const deletion = { keyspaceId: uint, step: oneOf(DELETION_STEPS) };
+const update = {
+  keyspaceId: uint,
+  leaseDurationMs: uint,
+  renewIntervalMs: uint,
+  fields: keyspaceFieldsCodec,
+};
 
 export const KEYSPACES: RootFeature<"keyspaces"> = {
   commands: {
@@ -114,20 +127,22 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
       ...RELEASED_UPDATES,
       later: [
         ...RELEASED_UPDATES.later,
+        { tag: 242, version: KEYSPACE_FIELDS_VERSION, when: "fields", fields: struct(update) },
         {
-          tag: 242,
-          version: KEYSPACE_FIELDS_VERSION,
-          when: "fields",
-          fields: struct({
-            keyspaceId: uint,
-            leaseDurationMs: uint,
-            renewIntervalMs: uint,
-            fields: keyspaceFieldsCodec,
-          }),
+          tag: 172,
+          version: DURABILITY_VERSION,
+          when: "defersMinimum",
+          fields: struct({ ...update, defersMinimum: bool }),
         },
       ],
-      asRequested: inReleasedForm,
+      asRequested: (command) => inReleasedForm({ ...command, defersMinimum: undefined }),
       apply: updateKeyspace,
+    },
+    raiseMinInSync: {
+      tag: 173,
+      version: DURABILITY_VERSION,
+      fields: struct({ keyspaceId: uint, replicasRevision: brandedUint<Revision>() }),
+      apply: raiseMinInSync,
     },
     deleteKeyspace: {
       tag: 14,
@@ -217,10 +232,11 @@ function updateKeyspace(
   if (known === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
   const change = fieldsOf(command);
   if (breaksMinimum(known, change)) return refuse("tooFewReplicas", known.settings.name);
-  const { replicas, ...others } = change;
+  const { replicas, ...others } = command.defersMinimum ? deferMinimum(known, change) : change;
   const { settings } = known;
   const updatedRevision = state.revision;
-  let keyspace: KeyspaceRecord = { ...known, ...others };
+  const pending = known.pendingMinInSync === undefined ? undefined : stillPending(known, change);
+  let keyspace: KeyspaceRecord = { ...known, ...pending, ...others };
   if (keyspace.minInSync !== known.minInSync) keyspace = { ...keyspace, updatedRevision };
   if (replicas !== undefined && replicas !== replicaCount(state, keyspaceId)) {
     const stored = replicas === 1 ? undefined : replicas;
@@ -236,6 +252,34 @@ function updateKeyspace(
     putKeyspace(state, events, keyspace);
   }
   return recorded(keyspace);
+}
+
+/** A minimum above the present number of copies would refuse every write until they are built. */
+function deferMinimum(known: KeyspaceRecord, change: KeyspaceFields): KeyspaceFields {
+  const { replicas: present = 1 } = known;
+  const byDefault = present === 1 ? defaultMinInSync(change.replicas) : undefined;
+  const { minInSync: wanted = byDefault ?? 1, ...others } = change;
+  return wanted > present ? { ...others, pendingMinInSync: wanted } : change;
+}
+
+/** A stated minimum replaces the pending one, and fewer replicas lower it. */
+function stillPending(known: KeyspaceRecord, change: KeyspaceFields): KeyspaceFields {
+  const pending = Math.min(known.pendingMinInSync ?? 1, change.replicas ?? Infinity);
+  const isKept = change.minInSync === undefined && pending > (known.minInSync ?? 1);
+  return { pendingMinInSync: isKept ? pending : undefined };
+}
+
+function raiseMinInSync(
+  state: RootState,
+  _events: RootEvent[],
+  { keyspaceId, replicasRevision }: RaiseMinInSync,
+): RootResult {
+  const known = state.keyspaces.get(keyspaceId);
+  if (known?.pendingMinInSync !== undefined && known.replicasRevision === replicasRevision) {
+    const { pendingMinInSync: minInSync, ...others } = known;
+    state.keyspaces.set(keyspaceId, { ...others, minInSync, updatedRevision: state.revision });
+  }
+  return { kind: "done" };
 }
 
 /**

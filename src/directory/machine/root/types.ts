@@ -104,6 +104,8 @@ export interface KeyspaceFields extends StoredSettings, Partial<Balancing> {
   readonly updatedRevision?: Revision | undefined;
   /** The revision that last changed `replicas`. */
   readonly replicasRevision?: Revision | undefined;
+  /** `minInSync` is raised to this once no copy is missing. From cluster version 8. */
+  readonly pendingMinInSync?: number | undefined;
 }
 
 /** All that the root knows of a keyspace. */

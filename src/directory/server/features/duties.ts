@@ -17,6 +17,7 @@ import {
 } from "./cluster/duties.ts";
 import { holdPoll } from "./cluster/version-holds.ts";
 import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
+import { minimumRaiser } from "./keyspaces/pending-minimum.ts";
 import { lineageFounder } from "./lineage/founding.ts";
 import { witnessRelay } from "./lineage/witnesses.ts";
 import { nodeForgetting } from "./nodes/forgetting.ts";
@@ -42,6 +43,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     keyspaceCreator(groups),
     keyspaceUpdater(groups),
     keyspaceDeleter(groups),
+    minimumRaiser(groups),
     versionRaiser(groups),
     lineageFounder(groups),
     witnessRelay(groups),

@@ -66,7 +66,13 @@ async function copyAndSplit(outage: Outage): Promise<void> {
   const { cluster, placed } = outage;
   const { keyspaces, ownership } = placed.client;
   for (const id of "ab") await placed.run(there(placed.nodes.get(id)).leave());
-  const settings = { ...SHORT_LEASES, dataKind: "local", replicas: 2, placement: "auto" } as const;
+  const settings = {
+    ...SHORT_LEASES,
+    dataKind: "local",
+    replicas: 2,
+    minInSync: 1,
+    placement: "auto",
+  } as const;
   await placed.run(keyspaces.createKeyspace({ ...settings, name: "copied", shard: SHARD }));
   const range = expectedOf(await outage.range("copied", "x"));
   await placed.run(ownership.splitRange({ group: SHARD, range, splitKey: Buffer.from("m") }));

@@ -118,8 +118,16 @@ async function newToken(agent: Agent, node: NodeIdentity, context: CallContext):
       "or set all_keyspaces";
     return failed(refusal("INVALID", message, { field: "node.keyspaces" }));
   }
+  const { generation, keyspaceIds, keyspaces } = host.rootState;
+  for (const name of node.keyspaces ?? []) {
+    const { minInSync = 1 } = keyspaces.get(keyspaceIds.get(name) ?? 0) ?? {};
+    if (minInSync === 1) continue;
+    const message =
+      `storage node ${node.nodeId} is on Heartbeat, so it cannot replicate keyspace ${name}, ` +
+      `whose writes need ${minInSync} copies; use library nodes, or a keyspace without replicas`;
+    return failed(refusal("INVALID", message, { field: "node.keyspaces" }));
+  }
   const { clientId, seenRevision } = newRequestId(agent);
-  const { generation } = host.rootState;
   const cluster = { clusterId, founderMark: host.founderMark(), generation };
   const unregistered = { incarnation: 0 as Incarnation, cursors: [] };
   return ok({ ...cluster, nodeId: node.nodeId, clientId, seenRevision, ...unregistered });

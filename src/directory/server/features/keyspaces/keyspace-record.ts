@@ -33,6 +33,7 @@ export function toKeyspaceRecord(
     placement,
     deleting: keyspace.isDeleting,
     replicasUpdated: keyspace.replicasRevision !== undefined || undefined,
+    pendingMinInSync: keyspace.pendingMinInSync,
     missingCopies: sum((part) => part.missingCount) || undefined,
     keyspaceId,
     state,

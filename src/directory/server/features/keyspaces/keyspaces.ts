@@ -5,6 +5,7 @@
 
 import {
   COPIES_VERSION,
+  DURABILITY_VERSION,
   KEYSPACE_FIELDS_VERSION,
 } from "../../../../common/base/cluster-version.ts";
 import { stringMap } from "../../../../common/base/collections/ordered-map.ts";
@@ -13,6 +14,7 @@ import {
   chosenSettings,
   givenSettings,
   type OptionalSettings,
+  withDefaultMinimum,
 } from "../../../../common/base/keyspace-settings.ts";
 import type { CreateKeyspace, UpdateKeyspace } from "../../../machine/root/keyspace-commands.ts";
 import { inReleasedForm } from "../../../machine/root/released-keyspaces.ts";
@@ -38,7 +40,7 @@ import type { Handler, Serving } from "../serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 import { type KeyspacePart, partsOf, partsQuery } from "./keyspace-parts.ts";
 import { toKeyspaceRecord } from "./keyspace-record.ts";
-import { refuseMinInSync } from "./min-in-sync.ts";
+import { refuseChangedMinimum, refuseNewMinimum } from "./min-in-sync.ts";
 import { missingAmong } from "./missing-names.ts";
 
 /**
@@ -58,7 +60,6 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     renewIntervalMs,
   };
   const splitKeys = request.splitKeys?.length ? request.splitKeys : undefined;
-  const fields = { ...toStored(chosenSettings(request)), splitKeys };
   // A refusal would be remembered for the request id, so what will pass is waited for here.
   await waitUntil(groups, context, () => groups.rootState.cluster);
   const group = groups.rootState.cluster?.shardGroups[0];
@@ -66,11 +67,12 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     const message = "the cluster is being initialised; try again";
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
-  const { minInSync } = fields;
-  if (minInSync !== undefined && !groups.rootState.keyspaceIds.has(name)) {
-    const unfit = await refuseMinInSync(groups, { keyspace: name, minInSync }, context);
-    if (unfit !== undefined) return failed(unfit);
-  }
+  const fields = { ...toStored(chosenSettings(withDefaultMinimum(request))), splitKeys };
+  // With two replicas, a minimum of 1 that was stated must differ from one that 0.6.0 assumed.
+  if (request.replicas === 2 && groups.rootState.version >= COPIES_VERSION)
+    fields.minInSync = request.minInSync;
+  const unfit = await refuseNewMinimum(groups, withDefaultMinimum(request), context);
+  if (unfit !== undefined) return failed(unfit);
   const dead = shardsInUse(groups.rootState).filter((shard) => lacksQuorum(groups, shard));
   const options = {
     avoided: dead.length > 0 && groups.rootState.version >= COPIES_VERSION ? dead : undefined,
@@ -111,7 +113,8 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   }
   const flaw = tenantsFlaw(request, kind);
   if (flaw !== undefined) return failed(invalidField(flaw));
-  const unfit = await refuseMinInSync(groups, request, context);
+  const defersMinimum = (groups.rootState.version >= DURABILITY_VERSION && !!replicas) || undefined;
+  const unfit = await refuseChangedMinimum(groups, { ...request, defersMinimum }, context);
   if (unfit !== undefined) return failed(unfit);
   const given = toStored(givenSettings(request));
   const policy = given.placement && policyOf(given);
@@ -119,7 +122,8 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   const tenants = hasTenants(given) ? { tenantSeparator: "", tenantFields: 0 } : undefined;
   const fields = { ...tenants, ...given, ...policy };
   const terms = { leaseDurationMs, renewIntervalMs };
-  const command = inFormOf(groups, { kind: "updateKeyspace", keyspaceId, ...terms, fields });
+  const update = { kind: "updateKeyspace", keyspaceId, ...terms, fields, defersMinimum } as const;
+  const command = inFormOf(groups, update);
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;

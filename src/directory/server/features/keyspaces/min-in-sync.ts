@@ -5,12 +5,21 @@
 
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { list, oneOf, struct, text } from "../../../../common/base/codec.ts";
-import { nodeProfile, replicaCount } from "../../../machine/root/state.ts";
+import {
+  defaultMinInSync,
+  unstatedMinimumText,
+} from "../../../../common/base/keyspace-settings.ts";
+import { nodeProfile } from "../../../machine/root/state.ts";
 import { hasCopiesProtocol, liveMover, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
-import type { Refusal } from "../../../../common/wire/api.ts";
+import type {
+  CreateKeyspaceRequest,
+  Refusal,
+  UpdateKeyspaceRequest,
+} from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
 
@@ -48,26 +57,54 @@ function oldNodes({ root, shard }: ViewSource, name: string): readonly OldNode[]
   });
 }
 
-/** undefined: the keyspace, which need not exist yet, may have this minimum. */
-export async function refuseMinInSync(
+/** undefined: the keyspace may be created with its minimum, or exists, which the root will say. */
+export async function refuseNewMinimum(
   groups: Serving,
-  {
-    keyspace,
-    minInSync = 1,
-  }: { readonly keyspace: string; readonly minInSync?: number | undefined },
+  { minInSync, name, replicas }: CreateKeyspaceRequest,
   context: CallContext,
 ): Promise<Refusal | undefined> {
-  const root = groups.rootState;
-  const keyspaceId = root.keyspaceIds.get(keyspace);
-  if (minInSync <= (root.keyspaces.get(keyspaceId ?? 0)?.minInSync ?? 1)) return undefined;
-  const replicas = keyspaceId === undefined ? Infinity : replicaCount(root, keyspaceId);
-  if (minInSync > replicas) {
-    const message = `min_in_sync is above the replicas of ${keyspace} (${replicas}); lower it`;
-    return refusal("INVALID", message, {
-      field: "min_in_sync",
-      metadata: { keyspace, replicas: String(replicas) },
-    });
-  }
+  if (groups.rootState.keyspaceIds.has(name)) return undefined;
+  if (replicas !== 2 || minInSync !== undefined)
+    return (minInSync ?? 1) > 1 ? refuseUnfitNodes(groups, name, context) : undefined;
+  const unread = await readBarrier(groups.root, context);
+  return unread ?? (groups.rootState.keyspaceIds.has(name) ? undefined : unstated(name));
+}
+
+/** undefined: the keyspace may have the minimum that the update gives it, now or later. */
+export async function refuseChangedMinimum(
+  groups: Serving,
+  request: UpdateKeyspaceRequest & { readonly defersMinimum: boolean | undefined },
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const { defersMinimum, keyspace } = request;
+  const { keyspaceIds, keyspaces } = groups.rootState;
+  const known = keyspaces.get(keyspaceIds.get(keyspace) ?? 0);
+  const present = known?.replicas ?? 1;
+  const byDefault = present === 1 ? defaultMinInSync(request.replicas) : 1;
+  if ((request.minInSync ?? byDefault) === undefined) return unstated(keyspace);
+  const minInSync = request.minInSync ?? (defersMinimum ? byDefault : undefined) ?? 1;
+  if (minInSync <= (known?.minInSync ?? 1)) return undefined;
+  const replicas = (defersMinimum && request.replicas) || present;
+  if (minInSync <= replicas) return refuseUnfitNodes(groups, keyspace, context);
+  const message = `min_in_sync is above the replicas of ${keyspace} (${replicas}); lower it`;
+  return refusal("INVALID", message, {
+    field: "min_in_sync",
+    metadata: { keyspace, replicas: String(replicas) },
+  });
+}
+
+function unstated(keyspace: string): Refusal {
+  const more = { field: "min_in_sync", metadata: { keyspace, cause: "unstatedMinimum" } };
+  return refusal("INVALID", unstatedMinimumText("min_in_sync"), more);
+}
+
+/** undefined: no running node keeps the keyspace, which need not exist yet, at a minimum of 1. */
+export async function refuseUnfitNodes(
+  groups: Serving,
+  keyspace: string,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const keyspaceId = groups.rootState.keyspaceIds.get(keyspace);
   // A new keyspace has no shard yet, and a running node has a session in each that answers.
   const scope = { keyspaceId, allowPartial: keyspaceId === undefined };
   const survey = await surveyShards(

@@ -28,6 +28,7 @@ import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
 import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import { LOW_HEADROOM } from "../headroom/shortages.ts";
+import { lowMinimumFindings } from "../keyspaces/pending-minimum.ts";
 import { flushFindings, KEPT_RANGES, type NodeFlush } from "../nodes/failed-flushes.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
@@ -67,7 +68,7 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const isShut = findings.some((one) => one.kind === "restoreWaits" && one.subject !== "reports");
   const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
-  findings.push(...registryFindings(root), ...certificates);
+  findings.push(...registryFindings(root), ...lowMinimumFindings(root), ...certificates);
   findings.push(...flushFindings(parts.flatMap(({ kept }) => kept)));
   if (parts.length === answers.length) findings.push(...idleFindings(parts));
   for (const { nodeId: subject, state } of nodes) {
