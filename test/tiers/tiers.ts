@@ -22,7 +22,8 @@ export const LISTS = {
   busy: `integration/bench integration/chaos/harness integration/chaos/one-minute
     integration/chaos/short integration/cli/manual integration/counters integration/demo/balance
     integration/demo/large-move integration/deploy/compose integration/deploy/helm
-    integration/deploy/kube-apiserver integration/deploy/systemd integration/history
+    integration/deploy/helm-rollout integration/deploy/kube-apiserver integration/deploy/systemd
+    integration/history
     integration/members/operators-path integration/sidecar-load integration/soak integration/stop
     integration/storage/real-disks integration/watchers integration/drill`,
   /** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */

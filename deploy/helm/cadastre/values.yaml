@@ -18,6 +18,9 @@ clusterId: ""
 clusterDomain: cluster.local
 # Holds the cluster version, so that an upgrade can be rolled back (docs/operate/back-up-and-upgrade.md).
 maxClusterVersion: null
+# `helm upgrade` fails while a server is down, and its error names a revision. Give that here for an
+# upgrade that repairs the server. That upgrade restarts no pod, and later ones ignore this value.
+repairRevision: null
 
 tls:
   enabled: true

@@ -1,4 +1,5 @@
 {{- $name := include "cadastre.name" . }}
+{{- if not (include "cadastre.isRepair" .) }}{{ include "cadastre.requireAllUp" . }}{{ end }}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -10,6 +11,12 @@ spec:
   replicas: {{ include "cadastre.replicas" . }}
   # No server is ready without a quorum, so pods must not wait for each other to start.
   podManagementPolicy: Parallel
+  {{- if include "cadastre.isRepair" . }}
+  # A server is down, so no other may restart. A pod gets the new template when it is deleted.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- else }}
+  updateStrategy: {type: RollingUpdate}
+  {{- end }}
   minReadySeconds: 10
   selector:
     matchLabels: {{- include "cadastre.selector" . | nindent 6 }}
