@@ -1,7 +1,7 @@
 // Restores and rebuilds after a keyspace was deleted, purged, or created again.
 import { expect, test } from "vitest";
 import { there } from "../there.ts";
-import { Site, type SiteOptions, UNSERVED } from "./site.ts";
+import { KEYS, NOT_FOUND, Site, type SiteOptions, UNSERVED } from "./site.ts";
 
 const LATER = /keyspace kv that was deleted: .* on a, b;/;
 
@@ -11,6 +11,13 @@ async function recreate(site: Site, ids: string, flags = ""): Promise<void> {
   await site.pass(5_000);
   await site.restart(ids);
   await site.until(async () => !(await site.readAll()).includes(UNSERVED));
+}
+
+/** The command that `status` offers. */
+async function overruling(site: Site): Promise<string> {
+  const { problems } = await site.verdict();
+  const { remedy } = there(problems.find(({ kind }) => kind === "stateLost"));
+  return there(/cadastre (backup resume[^`]*)/.exec(remedy)?.[1]);
 }
 
 async function restoredBehindLaterData(options: SiteOptions = {}, flags = ""): Promise<Site> {
@@ -46,9 +53,7 @@ test.each(["", " --purge-data"])(
 test("the operator can choose the deleted keyspace, and the next restore does not ask again", async () => {
   const site = await restoredBehindLaterData();
   await site.cli("backup resume --accept-data-loss");
-  const { problems } = await site.verdict();
-  const remedy = there(problems.find(({ kind }) => kind === "stateLost")).remedy;
-  await site.cli(there(/cadastre (backup resume[^`]*)/.exec(remedy ?? "")?.[1]));
+  await site.cli(await overruling(site));
   await site.untilRead("first");
   await site.untilHealthy();
   await site.restore(await site.backup(), { generation: 2 });
@@ -86,4 +91,76 @@ test("a node that comes late with a later keyspace stops a rebuild", async () =>
   await site.untilRead("first");
   site.start("b");
   await site.until(async () => (await site.verdict()).kinds.includes("stateLost kv"));
+});
+
+/** Node c has missed the purge, and still has every key. */
+async function purgedWithoutC(): Promise<{ site: Site; backup: Uint8Array }> {
+  const site = await Site.filled("abc", { keyspace: { replicas: 3 } });
+  const backup = await site.backup();
+  await site.kill("c");
+  await site.cli("keyspace delete kv --yes --force --purge-data");
+  await site.until(async () => site.contents("a").length + site.contents("b").length === 0);
+  await site.kill();
+  expect(site.contents("c")).toHaveLength(KEYS.length);
+  return { site, backup };
+}
+
+test.each(["abc", "cab"])("a purge outlasts a rebuild whose nodes come as %s", async (order) => {
+  const { site } = await purgedWithoutC();
+  await site.rebuild(["a", "b", "c"]);
+  for (const id of order) {
+    site.start(id);
+    await site.pass(5_000);
+    site.cluster.restartAll();
+  }
+  await site.until(async () => site.contents("c").length === 0);
+  expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
+  await site.cli("backup resume --accept-data-loss");
+  await site.untilRead(NOT_FOUND);
+  await site.writeAll("second");
+  await site.untilHealthy();
+  await site.kill();
+  await site.rebuild(["a", "b", "c"], { generation: 2 });
+  for (const id of order) site.start(id);
+  await site.untilRead("second");
+  await site.untilHealthy();
+});
+
+test("a node that comes after the rebuild has ended deletes its purged data", async () => {
+  const { site } = await purgedWithoutC();
+  await site.rebuild(["a", "b"]);
+  for (const id of "ab") site.start(id);
+  await site.pass(10_000);
+  await site.cli("backup resume --accept-data-loss");
+  await site.untilRead(NOT_FOUND);
+  site.start("c");
+  await site.until(async () => site.contents("c").length === 0);
+  await site.untilHealthy();
+  await site.untilRead(NOT_FOUND);
+});
+
+test("a purge that is reported after its data was granted stops the keyspace", async () => {
+  const { site } = await purgedWithoutC();
+  await site.rebuild(["c"]);
+  site.start("c");
+  await site.until(async () => site.served("c") > 0);
+  site.start("a");
+  await site.until(async () => (await site.verdict()).kinds.includes("stateLost kv"));
+  await site.pass(30_000);
+  expect(site.contents("a")).toEqual([]);
+});
+
+test("a restore serves a purged keyspace only on the operator's word", async () => {
+  const { backup, site } = await purgedWithoutC();
+  await site.restore(backup);
+  for (const id of "abc") site.start(id);
+  await site.pass(30_000);
+  expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
+  await site.cli(await overruling(site));
+  await site.untilRead("first");
+  await site.untilHealthy();
+  await site.kill();
+  await site.rebuild(["a", "b", "c"], { generation: 2 });
+  for (const id of "abc") site.start(id);
+  await site.untilRead("first");
 });

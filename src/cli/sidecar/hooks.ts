@@ -37,7 +37,7 @@ type HookEvent = Notice | "incoming" | "acquired" | "releasing";
 /** What a hook's body says of a range. */
 export interface RangeFields extends Pick<OwnedRange, "rangeId" | "span" | "epochFloor"> {
   readonly epoch: number;
-  readonly fenceToken?: Pick<OwnedRange["fenceToken"], "clusterId">;
+  readonly fenceToken?: Pick<OwnedRange["fenceToken"], "clusterId" | "generationId">;
 }
 
 /** A range's `application` state, once `acquired` has succeeded for it at some time. */
@@ -310,6 +310,7 @@ export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: Ra
     epoch: String(epoch),
     epochFloor: String(epochFloor),
     cluster: fenceToken?.clusterId,
+    generationId: fenceToken?.generationId,
   };
 }
 

@@ -16,6 +16,7 @@ import {
 import { COPIES_VERSION } from "../../common/base/cluster-version.ts";
 import { GROUPS_PER_GENERATION } from "../machine/root/splits.ts";
 import { markedAsDeleting } from "../machine/root/keyspace-fields.ts";
+import { forgetGenerationId } from "../machine/root/lineage.ts";
 import type { RootState } from "../machine/root/state.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { ShardMachine } from "../machine/shard/machine.ts";
@@ -108,6 +109,7 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
   for (const shard of shards)
     shard.beginGeneration(next.generation, resetOf(state, shard, choices, lostIds));
   root.beginGeneration(next.generation);
+  forgetGenerationId(state);
   state.lastGroup = Math.max(state.lastGroup, next.generation * GROUPS_PER_GENERATION) as GroupId;
   // The reset needs version 4. Anything above is for the new cluster's leader to raise (law 37).
   state.version = Math.max(

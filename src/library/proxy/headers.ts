@@ -62,7 +62,7 @@ export function isEventSource({ headers, method }: IncomingMessage): boolean {
 
 /** What a service is told. All of it comes from the admission, except for the operation id. */
 export function contextHeaders(context: RequestContext): AddedHeaders {
-  const { clusterId, epoch, span } = context.fenceToken;
+  const { clusterId, epoch, generationId, span } = context.fenceToken;
   const headers: Record<string, string> = {
     "cadastre-keyspace": context.keyspace,
     "cadastre-key": keyToHeader(context.keyBytes),
@@ -77,6 +77,7 @@ export function contextHeaders(context: RequestContext): AddedHeaders {
   }
   if (context.operationAgeMs !== undefined) headers[AGE_HEADER] = String(context.operationAgeMs);
   if (clusterId !== undefined) headers["cadastre-cluster"] = clusterId;
+  if (generationId !== undefined) headers["cadastre-generation-id"] = generationId;
   if (context.epochFloor > 0) headers["cadastre-epoch-floor"] = String(context.epochFloor);
   return headers;
 }

@@ -14,7 +14,12 @@ import { rejectType } from "../protobuf/mistyped.ts";
 import { bool, enumOf, flag, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner, span } from "./common.ts";
-import { type KeyEpoch, keyEpochs } from "./cluster/lineage.ts";
+import {
+  type KeyEpoch,
+  keyEpochs,
+  type KnownGeneration,
+  knownGenerations,
+} from "./cluster/lineage.ts";
 import { uuid } from "./nodes.ts";
 import type { HashFunction } from "./keyspaces.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
@@ -35,6 +40,8 @@ export interface OpenSessionRequest {
   /** The lineage of the node's local data. A cluster of another lineage opens no session. */
   readonly lineage?: string | undefined;
   readonly seen?: SeenEpochs | undefined;
+  /** A cluster that has one of these generations under another id opens no session. */
+  readonly generations?: readonly KnownGeneration[] | undefined;
 }
 
 /** The latest epochs that a node has learnt from one cluster. They can prove that it lost state. */
@@ -62,6 +69,8 @@ export interface OpenSessionAnswer {
   readonly reportEpochsFirst?: boolean | undefined;
   /** The cluster's lineage; undefined: it has none yet. */
   readonly lineage?: string | undefined;
+  /** Of the header's generation; undefined: it has none, or none yet. */
+  readonly generationId?: string | undefined;
 }
 
 const durations: Codec<readonly LeaseDuration[]> = list(
@@ -87,12 +96,14 @@ export const openSession: Rpc<"ownership", OpenSessionRequest, OpenSessionAnswer
       hasReportedEpochs: flag,
       lineage: optional(uuid),
       seen: optional(message({ clusterId: name, lineage: uuid, epochs: keyEpochs })),
+      generations: optional(knownGenerations),
     }),
     answer: message({
       header,
       alreadyOpen: bool,
       durations,
       reportEpochsFirst: flag,
+      generationId: optional(uuid),
       lineage: optional(uuid),
     }),
   },

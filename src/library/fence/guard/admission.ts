@@ -6,6 +6,7 @@
  * long as this process has held the key without a break.
  */
 
+import { tokenOf } from "../lineage/generation-ids.ts";
 import type { Epoch } from "../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
@@ -45,6 +46,8 @@ export interface FenceToken {
   readonly epochFloor?: Epoch | undefined;
   /** The cluster that issued the epoch. The epochs of different clusters are unrelated. */
   readonly clusterId?: string | undefined;
+  /** After a restore, its random id. Two restores into one generation issue the same epochs. */
+  readonly generationId?: string | undefined;
 }
 
 /**
@@ -121,7 +124,7 @@ export class GuardAdmission implements Admission {
   fenceToken(): FenceToken {
     const { keyspace, span, template } = this.#hold;
     const { epochFloor } = template;
-    const token = { keyspace, span, epoch: this.epoch, clusterId: this.#world.client.clusterId };
+    const token = tokenOf(this.#world.client, { keyspace, span, epoch: this.epoch });
     return epochFloor === undefined ? token : { ...token, epochFloor };
   }
 

@@ -5,6 +5,8 @@
 
 import type { Epoch, GroupId } from "../../../common/base/brands.ts";
 import type { SeenEpochs } from "../../../common/wire/api.ts";
+import type { RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
+import type { KnownGeneration } from "../../../common/wire/rpcs/cluster/lineage.ts";
 
 /** How a keyspace with local data placed its keys when the node was last granted a range of it. */
 export interface Layout {
@@ -26,6 +28,9 @@ export interface LineageRecord {
   readonly layouts?: readonly Layout[] | undefined;
   /** The unproven keyspaces that a cluster did not have, with local data, when it admitted us. */
   readonly unjudged?: { readonly lineage?: string; readonly names: readonly string[] } | undefined;
+  /** These two have the latest last. Release 0.6.0 drops them when it writes the record. */
+  readonly generations?: readonly KnownGeneration[] | undefined;
+  readonly purges?: readonly RememberedPurge[] | undefined;
 }
 
 /** Where the record is kept. */
@@ -56,9 +61,19 @@ export function lineageToJson({ seen, ...rest }: LineageRecord): StoredForm {
 
 /** The caller has verified the checksum of the text that `json` was parsed from. */
 export function jsonToLineage(json: unknown): LineageRecord {
-  const { layouts, lineage, seen, storeStep, unjudged, unproven } = json as StoredForm;
+  const { generations, layouts, lineage, purges, seen, storeStep, unjudged, unproven } =
+    json as StoredForm;
   const epochs = (seen?.epochs ?? []).map(([keyspace, group, base64, epoch]) => {
     return { keyspace, group, key: new Uint8Array(Buffer.from(base64, "base64")), epoch };
   });
-  return { lineage, unproven, storeStep, layouts, unjudged, seen: seen && { ...seen, epochs } };
+  const history = { ...(generations && { generations }), ...(purges && { purges }) };
+  return {
+    lineage,
+    unproven,
+    storeStep,
+    layouts,
+    unjudged,
+    ...history,
+    seen: seen && { ...seen, epochs },
+  };
 }

@@ -31,6 +31,7 @@ import {
   markedKeyspaces,
   otherClusterText,
 } from "./own-data.ts";
+import { NodeHistory } from "./node-history.ts";
 import { withEpochs } from "./seen-epochs.ts";
 import { StoreSteps } from "./store-steps.ts";
 
@@ -51,6 +52,7 @@ export interface LineageParts {
 export class NodeLineage {
   /** undefined: the node has no store with a mover. */
   readonly storeSteps: StoreSteps | undefined;
+  readonly history: NodeHistory;
   readonly #with: LineageParts;
   #record: LineageRecord;
   /** The write that has made `#record` durable, or will. */
@@ -83,6 +85,11 @@ export class NodeLineage {
       unproven: markedKeyspaces(epochs),
       seen: undefined,
     };
+    this.history = new NodeHistory(
+      parts.client,
+      () => this.#record,
+      (change) => this.#note(change),
+    );
     this.#kinds = new KeyspaceKinds(parts.client);
     this.#storeLineage = store?.lineage;
     const noted = this.#record.storeStep ?? 0;
@@ -96,9 +103,13 @@ export class NodeLineage {
   }
 
   /** What the node states when it asks for a session. */
-  get sessionFields(): Pick<api.OpenSessionRequest, "lineage" | "seen"> {
-    const { lineage, seen } = this.#record;
-    return { ...(lineage && { lineage }), ...(seen && { seen }) };
+  get sessionFields(): Pick<api.OpenSessionRequest, "generations" | "lineage" | "seen"> {
+    const { generations, lineage, seen } = this.#record;
+    return {
+      ...(lineage && { lineage }),
+      ...(seen && { seen }),
+      ...(generations && { generations }),
+    };
   }
 
   /** Why the node takes no part in a cluster of another lineage. */
@@ -131,7 +142,7 @@ export class NodeLineage {
     const lineage = answer.lineage ?? own[0];
     if (lineage === undefined || (own.length === 0 && !this.#localKeyspace)) return undefined;
     if (isAdopted) {
-      await this.#write({ layouts: undefined });
+      await this.#write({ layouts: undefined, generations: undefined, purges: undefined });
       await this.#with.store?.record(lineage);
       this.#storeLineage = lineage;
     }
@@ -180,9 +191,11 @@ export class NodeLineage {
     return header.generation === 0 ? this.otherClusterText : undefined;
   }
 
-  onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
-    this.#clusterLineage = lineage;
-    if (lineage === undefined) this.#doubts.wake();
+  /** Throws UNTRUSTED if the node must not use the session. */
+  async onSessionOpened(answer: api.OpenSessionAnswer): Promise<void> {
+    await this.history.enter(answer);
+    this.#clusterLineage = answer.lineage;
+    if (answer.lineage === undefined || this.history.lacksId) this.#doubts.wake();
   }
 
   /** False: the refusal is from another lineage, or from a shard that is behind the node's view. */
@@ -324,7 +337,7 @@ export class NodeLineage {
   /** A cluster gets its lineage at version 7, or after a restore from this very question. */
   async #awaitLineage(timers: Timers, stopped: AbortSignal): Promise<void> {
     for (let pauseMs = ASK_MS.first; !stopped.aborted;) {
-      if (this.#clusterLineage !== undefined) {
+      if (this.#clusterLineage !== undefined && !this.history.lacksId) {
         await this.#doubts.pause(timers, undefined, stopped);
         pauseMs = ASK_MS.first;
       }
@@ -333,6 +346,7 @@ export class NodeLineage {
       const answer = await this.#ask(this.#record.lineage, [], stopped).catch(asCoordinationError);
       if (answer instanceof CoordinationError || answer?.isAdmitted !== true) continue;
       this.#clusterLineage = answer.lineage;
+      await this.history.learn(answer);
       if (this.#localKeyspace !== undefined) await this.beforeLocalData(this.#localKeyspace);
     }
   }

@@ -10,10 +10,11 @@ import { asCoordinationError, localError } from "../../client/errors.ts";
 import type { OpenSessionAnswer, Owner } from "../../../common/wire/api.ts";
 import { BULK_BYTES_MAX, ITEMS_MAX } from "../../../common/wire/limits.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
+import { noteGenerationId } from "../lineage/generation-ids.ts";
 import type { NodeLineage } from "../lineage/node-lineage.ts";
 
 export interface OpenerContext {
-  readonly client: Pick<Client, "ownership" | "keyspaces">;
+  readonly client: Pick<Client, "clusterId" | "ownership" | "keyspaces">;
   readonly owner: Owner;
   readonly group: GroupId;
   readonly epochs: EpochMemory;
@@ -55,11 +56,15 @@ export class SessionOpener {
       }
       this.#hasReported = false;
       if (answer.reportEpochsFirst !== true) {
-        lineage?.onSessionOpened(answer);
+        const { generationId, header } = answer;
+        if (lineage !== undefined) await lineage.onSessionOpened(answer);
+        if (generationId !== undefined) noteGenerationId(client, header.generation, generationId);
         return answer;
       }
+      let purges = lineage?.history.purges;
       for (const part of inParts([...(epochs.marks?.() ?? [])])) {
-        await client.ownership.reportEpochs({ owner, group, ...part }, options);
+        await client.ownership.reportEpochs({ owner, group, ...part, purges }, options);
+        purges = undefined;
       }
       this.#hasReported = true;
     }

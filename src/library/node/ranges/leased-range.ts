@@ -7,6 +7,7 @@
  * read, so that read must make up for all that has happened since the range was replaced.
  */
 
+import { type Issuer, tokenOf } from "../../fence/lineage/generation-ids.ts";
 import { setMaxListeners } from "node:events";
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
@@ -135,23 +136,23 @@ export class LeasedRange implements OwnedRange {
   readonly span: Span;
   readonly epoch: Epoch;
   readonly epochFloor: number;
-  readonly #clusterId: string | undefined;
+  readonly #issuer: Issuer;
   /** Made when it is first needed, because a node may hold 500,000 ranges. */
   #lease: LeaseSignal | undefined;
 
-  constructor(facts: RangeFacts, clusterId: string | undefined) {
+  constructor(facts: RangeFacts, issuer: Issuer) {
     this.keyspace = facts.keyspace;
     this.rangeId = facts.rangeId;
     this.span = facts.span;
     this.epoch = facts.epoch;
     this.epochFloor = facts.epochFloor;
-    this.#clusterId = clusterId;
+    this.#issuer = issuer;
   }
 
-  static of({ descriptor, epochFloor }: RangeRecord, clusterId: string | undefined): LeasedRange {
+  static of({ descriptor, epochFloor }: RangeRecord, issuer: Issuer): LeasedRange {
     const { epoch, keyspace, rangeId, span } = descriptor;
     const facts = { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
-    return new LeasedRange(facts, clusterId);
+    return new LeasedRange(facts, issuer);
   }
 
   static leaseOf(range: LeasedRange): LeaseSignal {
@@ -177,7 +178,7 @@ export class LeasedRange implements OwnedRange {
   /** Some of the range's keys, for a `lost` event. */
   static part(range: LeasedRange, span: Span): LeasedRange {
     const { epoch, epochFloor, keyspace, rangeId } = range;
-    const part = new LeasedRange({ keyspace, rangeId, span, epoch, epochFloor }, range.#clusterId);
+    const part = new LeasedRange({ keyspace, rangeId, span, epoch, epochFloor }, range.#issuer);
     LeasedRange.leaseOf(part).lose();
     return part;
   }
@@ -199,8 +200,8 @@ export class LeasedRange implements OwnedRange {
 
   get fenceToken(): FenceToken {
     const { epoch, keyspace, span } = this;
-    const [clusterId, epochFloor] = [this.#clusterId, this.epochFloor as Epoch];
-    return { keyspace, span, epoch, clusterId, ...(epochFloor > 0 && { epochFloor }) };
+    const token = tokenOf(this.#issuer, { keyspace, span, epoch });
+    return this.epochFloor > 0 ? { ...token, epochFloor: this.epochFloor as Epoch } : token;
   }
 
   set fenceToken(own: FenceToken) {

@@ -213,7 +213,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   #acquire(entry: RangeEntry): void {
     const { client, clock, keyspaces, stopped } = this.#parts;
-    entry.range = new LeasedRange(entry.range, client.clusterId);
+    entry.range = new LeasedRange(entry.range, client);
     const { range } = entry;
     const earlier = [keyspaces.whenFresh(), ...this.losing.overlapping(range)];
     this.#beginPreparation(entry, async () => {
@@ -394,6 +394,6 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   }
 
   #rangeOf(record: RangeRecord): LeasedRange {
-    return LeasedRange.of(record, this.#parts.client.clusterId);
+    return LeasedRange.of(record, this.#parts.client);
   }
 }

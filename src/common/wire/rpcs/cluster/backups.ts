@@ -182,10 +182,19 @@ const epochMark: Codec<EpochMark> = message({
   position: optional(dataPosition),
 });
 
+/** A purge that a node has carried out. */
+export interface RememberedPurge {
+  readonly keyspace: string;
+  readonly epochFloor: Epoch;
+  /** The `deletionId` of the order. */
+  readonly upTo: Epoch;
+}
+
 export interface ReportEpochsRequest {
   readonly owner: Owner;
   readonly group: GroupId;
   readonly marks: readonly EpochMark[];
+  readonly purges?: readonly RememberedPurge[] | undefined;
   readonly isLast: boolean;
 }
 
@@ -207,6 +216,9 @@ export const reportEpochs: Rpc<"ownership", ReportEpochsRequest, HeaderAnswer> =
       group: uint32(),
       marks: list(epochMark, { max: ITEMS_MAX }),
       isLast: boolOrTrue,
+      purges: optional(
+        list(message({ keyspace: name, epochFloor: uint64(), upTo: uint64() }), { max: ITEMS_MAX }),
+      ),
     }),
     answer: headerAnswer,
   },

@@ -28,6 +28,40 @@ export const keyEpochs: Codec<readonly KeyEpoch[]> = list(
   { max: KEY_EPOCHS_MAX },
 );
 
+/** A generation in which a node has had a session. */
+export interface KnownGeneration {
+  readonly generation: number;
+  readonly generationId: string;
+  /** Of that cluster; undefined: it had none yet. */
+  readonly lineage?: string | undefined;
+}
+
+/** A node remembers so many generations, the latest ones. */
+export const GENERATIONS_KEPT = 16;
+
+export const knownGenerations: Codec<readonly KnownGeneration[]> = list(
+  message({
+    generation: uint32({ max: GENERATION_LIMIT - 1 }),
+    generationId: uuid,
+    lineage: optional(uuid),
+  }),
+  { max: GENERATIONS_KEPT },
+);
+
+/**
+ * Whether a node knows the cluster's generation from another restore (law 57). A generation never
+ * loses its id, so a cluster without one is another restore too. Other lineages do not count.
+ */
+export function knowsOtherRestore(
+  known: readonly KnownGeneration[],
+  cluster: Omit<KnownGeneration, "generationId"> & { readonly generationId?: string | undefined },
+): boolean {
+  return known.some(({ generation, generationId, lineage = cluster.lineage }) => {
+    const isRelated = lineage === (cluster.lineage ?? lineage);
+    return isRelated && generation === cluster.generation && generationId !== cluster.generationId;
+  });
+}
+
 export interface CheckLineageRequest {
   readonly nodeId: string;
   readonly dataUuid: string;
@@ -43,6 +77,8 @@ export interface CheckLineageAnswer {
   readonly header: Header;
   /** The cluster's lineage; undefined: it has none yet. */
   readonly lineage?: string | undefined;
+  /** Of the header's generation; undefined: it has none, or none yet. */
+  readonly generationId?: string | undefined;
   /** The node may join. */
   readonly isAdmitted: boolean;
   /** An operator has told the node to take the cluster's lineage. */
@@ -67,7 +103,13 @@ export const checkLineage: Rpc<"ownership", CheckLineageRequest, CheckLineageAns
       epochs: keyEpochs,
       generation: uint32({ max: GENERATION_LIMIT - 1 }),
     }),
-    answer: message({ header, lineage: optional(uuid), isAdmitted: bool, isAdopted: flag }),
+    answer: message({
+      header,
+      lineage: optional(uuid),
+      isAdmitted: bool,
+      isAdopted: flag,
+      generationId: optional(uuid),
+    }),
   },
 );
 

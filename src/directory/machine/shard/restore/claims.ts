@@ -11,7 +11,10 @@ import {
   compareBytes,
   EMPTY_BYTES,
 } from "../../../../common/base/bytes.ts";
-import { COPIES_VERSION as version } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_VERSION as version,
+  DURABILITY_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   byteString,
@@ -73,6 +76,15 @@ export interface NameHistory {
   readonly newest: { readonly epoch: Epoch; readonly epochFloor: Epoch } | undefined;
 }
 
+/** A node has carried out the purge of the keyspace with this name and floor. */
+export interface PurgeClaim {
+  readonly name: string;
+  readonly nodeId: string;
+  readonly epochFloor: Epoch;
+  /** The revision of the order. */
+  readonly upTo: Epoch;
+}
+
 export interface ClaimRules {
   /** The operator lets the best copy win even if it is known to be stale. */
   readonly acceptsLoss: boolean;
@@ -85,6 +97,8 @@ export class ClaimTables {
   rules: ClaimRules | undefined;
   readonly names: OrderedMap<string, NameHistory> = stringMap();
   readonly segments: OrderedMap<string, Segment> = stringMap();
+  /** By name. */
+  readonly purges: OrderedMap<string, PurgeClaim> = stringMap();
 
   historyOf(name: string): NameHistory {
     const deletedUpTo = this.rules?.deletedUpTo ?? (0 as Epoch);
@@ -162,6 +176,13 @@ export const claimCodec: Codec<Claim> = struct<Claim>({
   position: optional(positionCodec),
 });
 
+export const purgeClaimCodec: Codec<PurgeClaim> = struct<PurgeClaim>({
+  name: text,
+  nodeId: text,
+  epochFloor: epochCodec,
+  upTo: epochCodec,
+});
+
 const rulesCodec = struct<ClaimRules>({ acceptsLoss: bool, deletedUpTo: epochCodec });
 
 const historyCodec = struct<NameHistory>({
@@ -218,5 +239,12 @@ export const CLAIM_TABLES: readonly Table<TableState>[] = [
     map: (state) => claimsOf(state).segments,
     key: keyOf,
     value: segmentCodec,
+  }),
+  mapTable<TableState, string, PurgeClaim>({
+    tag: 161,
+    version: DURABILITY_VERSION,
+    map: (state) => claimsOf(state).purges,
+    key: ({ name }) => name,
+    value: purgeClaimCodec,
   }),
 ];

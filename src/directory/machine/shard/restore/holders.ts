@@ -100,12 +100,14 @@ export class Holders {
     if (!history.isInBackup && epoch > (history.newest?.epoch ?? -1))
       tables.names.set(name, { ...history, newest: { epoch, epochFloor } });
     if (keyspace === undefined) return tables.add(name, span, claim);
+    const isOther = (claim.epochFloor ?? keyspace.epochFloor) !== keyspace.epochFloor;
+    const mayBePurged = isOther && tables.purges.has(name);
     for (const record of recordsIn(keyspace, span)) {
       const shared = {
         startKey: (compareEndKeys(span.startKey, record.startKey) > 0 ? span : record).startKey,
         endKey: (compareEndKeys(span.endKey, record.endKey) < 0 ? span : record).endKey,
       };
-      if (this.#isOld(record)) tables.add(name, shared, claim);
+      if (this.#isOld(record) || mayBePurged) tables.add(name, shared, claim);
       else if (!this.#isWitness(keyspace, shared, claim)) this.#retireLate(keyspace, record, claim);
     }
   }
@@ -224,7 +226,7 @@ function isLocal({ isClosed, terms }: Keyspace): boolean {
 }
 
 /** Whether a mover has data for the claim. Other nodes would never carry out a deletion. */
-function isStored({ epochFloor, kind }: Claim): boolean {
+export function isStored({ epochFloor, kind }: Claim): boolean {
   return epochFloor !== undefined && (kind === "owner" || kind === "replica" || kind === "partial");
 }
 

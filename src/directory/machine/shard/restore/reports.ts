@@ -10,7 +10,11 @@
 
 import { type Epoch, generationOf } from "../../../../common/base/brands.ts";
 import { type Bytes, compareBytes } from "../../../../common/base/bytes.ts";
-import { COPIES_VERSION, MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  DURABILITY_VERSION,
+  MOVES_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   byteString,
@@ -28,12 +32,13 @@ import type { EntryScope, Keyspace, ShardFeature, ShardState } from "../state.ts
 import { epochCodec, type Holder, knownHolder, type RangeSlot, sameHolder } from "../types.ts";
 import { UNKNOWN_HOLDER } from "../types.ts";
 import { GATE_TABLES, gateOf, type RestorePoint } from "./gate.ts";
-import { CLAIM_TABLES, claimCodec, claimsOf } from "./claims.ts";
+import { CLAIM_TABLES, claimCodec, claimsOf, type PurgeClaim, purgeClaimCodec } from "./claims.ts";
 import { Holders, slotAt, type SpanClaim } from "./holders.ts";
+import { followPurges, notePurges } from "./purges.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
-    restore: { command: ReportEpochs | ReportClaims | ResumeGrants; result: never };
+    restore: { command: ReportEpochs | ReportClaims | ReportPurges | ResumeGrants; result: never };
   }
 }
 
@@ -57,6 +62,12 @@ export interface ReportEpochs extends Holder {
 export interface ReportClaims extends Pick<ReportEpochs, "nodeId" | "foreignEpoch" | "isLast"> {
   readonly kind: "reportClaims";
   readonly claims: readonly SpanClaim[];
+}
+
+/** Precedes the node's claims. */
+export interface ReportPurges {
+  readonly kind: "reportPurges";
+  readonly purges: readonly PurgeClaim[];
 }
 
 export interface ResumeGrants {
@@ -105,6 +116,15 @@ export const RESTORE: ShardFeature<"restore"> = {
       }),
       apply: reportEpochs,
     },
+    reportPurges: {
+      tag: 160,
+      version: DURABILITY_VERSION,
+      fields: struct({ purges: list(purgeClaimCodec) }),
+      apply(state, _scope, { purges }) {
+        notePurges(state, purges);
+        return { kind: "done" };
+      },
+    },
     resumeGrants: {
       tag: 82,
       version: MOVES_VERSION,
@@ -137,8 +157,11 @@ function reportEpochs(
   const { awaited, foreignEpochs, point } = gateOf(state);
   if (point === undefined) return { kind: "done" };
   if (foreignEpoch > (foreignEpochs.get(nodeId) ?? 0)) foreignEpochs.set(nodeId, foreignEpoch);
-  if (command.kind === "reportClaims") new Holders(state, scope).report(command.claims);
-  else {
+  if (command.kind === "reportClaims") {
+    const holders = new Holders(state, scope);
+    holders.report(command.claims);
+    followPurges(state, holders, command.isLast);
+  } else {
     const marks = new HighestMarks(state, scope, point, { nodeId, dataUuid: command.dataUuid });
     for (const mark of command.marks) marks.add(mark);
   }

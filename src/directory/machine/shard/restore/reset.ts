@@ -102,6 +102,7 @@ function beginClaims(
   tables.rules = { acceptsLoss: reset.acceptsLoss, deletedUpTo };
   tables.names.clear();
   tables.segments.clear();
+  tables.purges.clear();
   for (const history of histories) tables.names.set(history.name, history);
   for (const { epochFloor, ranges, terms } of state.keyspaces.values()) {
     if (terms.dataKind !== "local") continue;

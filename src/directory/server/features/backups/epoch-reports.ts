@@ -18,7 +18,7 @@ import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, headerOf } from "../../groups/cluster-groups.ts";
 import { shardOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
-import { stopForLaterKeyspaces } from "../lineage/deleted-keyspaces.ts";
+import { hearPurges, stopForLaterKeyspaces } from "../lineage/deleted-keyspaces.ts";
 import { readRegistration } from "../nodes/registration.ts";
 import type { Handler } from "../serving.ts";
 import { highestForeignEpoch } from "./foreign-epochs.ts";
@@ -83,6 +83,8 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
     claimsOf(shard.value.state).rules === undefined
       ? ({ kind: "reportEpochs", ...part, dataUuid, marks } as const)
       : ({ kind: "reportClaims", ...part, claims } as const);
+  const unnoted = await hearPurges(groups, shard.value, request, context);
+  if (unnoted !== undefined) return failed(unnoted);
   // The last report releases the grants, so the stop has to come first. A keyspace that is granted
   // meanwhile can no longer follow the report, so that is judged again afterwards.
   const before = await stopForLaterKeyspaces(groups, shard.value, all, context);

@@ -4,15 +4,21 @@
  */
 
 import { commandLine } from "../../../../common/base/text/command-line.ts";
-import { generationOf, type Revision } from "../../../../common/base/brands.ts";
+import {
+  generationOf,
+  type Revision,
+  REVISION_INDEX_LIMIT,
+} from "../../../../common/base/brands.ts";
 import type { Blocked } from "../../../machine/shard/restore/gate.ts";
 
 export function generationUsedText(who: string, epoch: number): string {
   const used = generationOf(epoch as Revision);
-  return (
-    `${who} remembers epoch ${epoch} of generation ${used}, which this cluster did not issue, so ` +
-    `nothing is granted; restore again with --generation ${used + 1} or higher`
-  );
+  const cause =
+    epoch % REVISION_INDEX_LIMIT === 0
+      ? `knows generation ${used} from another restore, whose epochs this cluster would repeat`
+      : `remembers epoch ${epoch} of generation ${used}, which this cluster did not issue`;
+  const remedy = `restore again with --generation ${used + 1} or higher`;
+  return `${who} ${cause}, so nothing is granted; ${remedy}`;
 }
 
 export const RESTORE_PHRASES = {

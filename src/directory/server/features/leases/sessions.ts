@@ -15,6 +15,7 @@ import { refuseDisplaced } from "../nodes/key-rules.ts";
 import { readRegistration } from "../nodes/registration.ts";
 import { needsReport } from "../backups/epoch-reports.ts";
 import { refuseOtherLineage } from "../lineage/check.ts";
+import { identityOf, refuseOtherRestore } from "../lineage/generation-id.ts";
 import { hearEpochs } from "../lineage/witnesses.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
@@ -35,6 +36,8 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
   if (!registered.ok) return registered;
   const displaced = await refuseDisplaced(groups, request.owner, context);
   if (displaced !== undefined) return failed(displaced);
+  const otherRestore = await refuseOtherRestore(groups, request, context);
+  if (otherRestore !== undefined) return failed(otherRestore);
   const mustReport = await needsReport(groups, request, context);
   if (!mustReport.ok) return mustReport;
   if (mustReport.value) {
@@ -50,8 +53,8 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
   if (!answered.ok) return answered;
   const { header, result, shard } = answered.value;
   const durations = result.durations.map((term) => toLeaseDuration(groups, shard.state, term));
-  const { lineage } = groups.rootState;
-  return ok({ header, alreadyOpen: result.alreadyOpen, durations, ...(lineage && { lineage }) });
+  const { alreadyOpen } = result;
+  return ok({ header, alreadyOpen, durations, ...identityOf(groups.rootState) });
 };
 
 export const closeSession: Handler<"closeSession"> = async (groups, { group, owner }, context) => {

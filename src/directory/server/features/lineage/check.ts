@@ -16,6 +16,7 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { ownLineage } from "./founding.ts";
+import { identityOf } from "./generation-id.ts";
 import { holdingsOf } from "./holdings.ts";
 import { noteStray } from "./strays.ts";
 
@@ -28,6 +29,7 @@ export const checkLineage: Handler<"checkLineage"> = async (groups, given, conte
   const answer = (isAdmitted: boolean): api.CheckLineageAnswer => ({
     header: headerOf(groups, ROOT_GROUP),
     lineage: groups.rootState.lineage,
+    ...identityOf(groups.rootState),
     isAdmitted,
   });
   const { epochs, lineage } = request;

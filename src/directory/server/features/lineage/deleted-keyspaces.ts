@@ -7,6 +7,8 @@ import { DURABILITY_VERSION, LINEAGE_VERSION } from "../../../../common/base/clu
 import { commandLine, optionText } from "../../../../common/base/text/command-line.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
+import type { ReportEpochsRequest } from "../../../../common/wire/rpcs/cluster/backups.ts";
+import { claimsOf } from "../../../machine/shard/restore/claims.ts";
 import type { SpanClaim } from "../../../machine/shard/restore/holders.ts";
 import { laterKeyspaceWitnesses } from "../../../machine/shard/restore/other-keyspaces.ts";
 import { showsDeletion, witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
@@ -32,6 +34,26 @@ export async function stopForLaterKeyspaces(
   if (groups.rootState.version < LINEAGE_VERSION) return undefined;
   const command = { kind: "noteWitnesses", witnesses: find() } as const;
   const noted = await ask(groups, shard.state.group, "done", { command }, context);
+  return noted.ok ? undefined : noted.error;
+}
+
+/** Gives the shard the purges that a node remembers, as far as its credential reaches. */
+export async function hearPurges(
+  groups: Serving,
+  { state }: { readonly state: ShardState },
+  { owner: { nodeId }, purges: reported = [] }: ReportEpochsRequest,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const allowed = context.caller?.identity.keyspaces;
+  const purges = reported
+    .filter(({ keyspace }) => allowed?.includes(keyspace) ?? true)
+    .map(({ epochFloor, keyspace, upTo }) => ({ name: keyspace, nodeId, epochFloor, upTo }))
+    .filter(({ name, upTo }) => upTo > (claimsOf(state).purges.get(name)?.upTo ?? 0));
+  if (purges.length === 0 || claimsOf(state).rules === undefined) return undefined;
+  await requireVersion(groups, "the report of a purge", context, DURABILITY_VERSION);
+  if (groups.rootState.version < DURABILITY_VERSION) return undefined;
+  const command = { kind: "reportPurges", purges } as const;
+  const noted = await ask(groups, state.group, "done", { command }, context);
   return noted.ok ? undefined : noted.error;
 }
 

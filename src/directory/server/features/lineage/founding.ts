@@ -15,6 +15,7 @@ import { queryShards } from "../../calls/every-shard.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import { type Duty, rootLeader, STEP_TIMEOUT_MS, submitStep } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
+import { lacksGenerationId, newGenerationId } from "./generation-id.ts";
 
 /** A running node asks a cluster without a lineage at least three times in this time. */
 const NODES_TURN_MS = 60_000;
@@ -30,11 +31,13 @@ export function ownLineage(root: RootState): SetLineage {
   return { kind: "setLineage", lineage: expectedLineage(root) ?? randomUUID().replaceAll("-", "") };
 }
 
+/** It also gives each new generation its id. */
 export function lineageFounder(groups: Serving): Duty {
   const lacksLineage = (): boolean =>
     groups.rootState.lineage === undefined && groups.rootState.version >= LINEAGE_VERSION;
   let dueAtMs: number | undefined;
-  const next: Duty["next"] = async (_subject, schedule) => {
+  const next: Duty["next"] = async (subject, schedule) => {
+    if (subject === "generation") return void (await submitStep(groups.root, newGenerationId()));
     if (groups.rootState.generation > 0) {
       dueAtMs ??= groups.clock.nowMs() + NODES_TURN_MS;
       schedule.dueIn(NODES_TURN_MS / 6);
@@ -44,6 +47,9 @@ export function lineageFounder(groups: Serving): Duty {
     }
     await submitStep(groups.root, ownLineage(groups.rootState));
   };
-  const where = rootLeader(groups, () => (lacksLineage() ? ["lineage"] : []));
+  const where = rootLeader(groups, () => [
+    ...(lacksLineage() ? ["lineage"] : []),
+    ...(lacksGenerationId(groups.rootState) ? ["generation"] : []),
+  ]);
   return { where, followsRoot: true, next };
 }
