@@ -131,7 +131,8 @@ export class Oracle {
       if (this.#holders(key, past).includes(nodeId)) past.destroyedOn.add(nodeId);
     }
     swap();
-    for (const { purge } of this.#lives) if (purge && imageMs <= purge.atMs) purge.nodeIds.delete(nodeId);
+    for (const { purge } of this.#lives)
+      if (purge && imageMs <= purge.atMs) purge.nodeIds.delete(nodeId);
     this.#excuseUnknowable();
   }
 
@@ -183,7 +184,8 @@ export class Oracle {
     for (const [key, past] of this.#keys) {
       const { acknowledged, destroyedOn } = past;
       if (acknowledged === undefined || this.#holders(key, past).length > 0) continue;
-      const isUnlogged = (id: string): boolean => (this.#loggedToMs.get(id) ?? 0) < acknowledged.atMs;
+      const isUnlogged = (id: string): boolean =>
+        (this.#loggedToMs.get(id) ?? 0) < acknowledged.atMs;
       if ([...destroyedOn].some(isUnlogged)) past.excuse();
     }
   }

@@ -48,7 +48,8 @@ class HistoryRun {
     crash: (id) => this.#kill(id),
     stop: (id) => this.#stop(id),
     start: async (id) => this.#start(id),
-    move: (key, id) => this.#cli(`move start ${key} --keyspace kv --to ${id} --wait --abort-after 20s`),
+    move: (key, id) =>
+      this.#cli(`move start ${key} --keyspace kv --to ${id} --wait --abort-after 20s`),
     image: async (id) => this.#saveImage(id),
     revert: async (id) => {
       const { atMs, image } = this.#images.get(id) ?? {};
@@ -138,7 +139,8 @@ class HistoryRun {
       if (unserved.length === 0 || !(await this.#exists())) return;
       const { kinds, problems } = await this.#site.verdict();
       this.#log(`  ${unserved.length} keys are not served: ${kinds.join(", ")}`);
-      if (problems.some(({ kind, severity }) => severity === "critical" || kind === "keyspaceIdle")) return;
+      if (problems.some(({ kind, severity }) => severity === "critical" || kind === "keyspaceIdle"))
+        return;
       if (this.#nowMs > startMs + SILENT_MS)
         throw new Error(`not served, and no critical problem says so: ${unserved.join(", ")}`);
     }
@@ -216,7 +218,12 @@ class HistoryRun {
     this.#images.set(id, { image: { disks: [], directories, stores }, atMs: this.#nowMs });
   }
 
-  async #swap(id: string, imageMs = 0, image: Image | undefined, withDirectory: boolean): Promise<void> {
+  async #swap(
+    id: string,
+    imageMs = 0,
+    image: Image | undefined,
+    withDirectory: boolean,
+  ): Promise<void> {
     await this.#kill(id);
     this.#oracle.noteSwap(id, imageMs, () => {
       this.#site.putStore(id, image);
@@ -234,10 +241,11 @@ class HistoryRun {
   }
 
   async #delete(isPurge: boolean): Promise<void> {
-    const hasData = (id: string): boolean => this.#site.served(id) > 0 &&
-      KEYS.some((key) => this.#holdingsOf(key).get(id)?.length !== 0);
+    const hasData = (id: string): boolean =>
+      this.#site.served(id) > 0 && KEYS.some((key) => this.#holdingsOf(key).get(id)?.length !== 0);
     const erasedOn = isPurge ? this.#runningIds.filter((id) => hasData(id)) : undefined;
-    if (!(await this.#cli(`keyspace delete kv --yes --force${isPurge ? " --purge-data" : ""}`))) return;
+    if (!(await this.#cli(`keyspace delete kv --yes --force${isPurge ? " --purge-data" : ""}`)))
+      return;
     await this.#site.pass(5_000);
     this.#oracle.noteDeletion(this.#nowMs, erasedOn);
   }
