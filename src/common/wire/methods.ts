@@ -30,6 +30,7 @@ import * as status from "./rpcs/cluster/status.ts";
 import * as summaries from "./rpcs/summaries.ts";
 import * as watch from "./rpcs/watch.ts";
 import * as copies from "./rpcs/copies.ts";
+import * as stores from "./rpcs/cluster/stores.ts";
 import * as moves from "./rpcs/moves.ts";
 
 type Exports = typeof backups &
@@ -49,6 +50,7 @@ type Exports = typeof backups &
   typeof members &
   typeof moves &
   typeof copies &
+  typeof stores &
   typeof nodes &
   typeof revocations &
   typeof shardMap &
@@ -77,6 +79,7 @@ const EXPORTS: Exports = {
   ...members,
   ...moves,
   ...copies,
+  ...stores,
   ...nodes,
   ...revocations,
   ...shardMap,

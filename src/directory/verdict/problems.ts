@@ -36,6 +36,7 @@ export type ProblemKind =
   | "keyspaceIdle"
   | "keyRulesDiffer"
   | "registryFull"
+  | "copyAwaited"
   | "writesRefused"
   | "nodeUnreachable"
   | "releaseSuspect"
@@ -226,6 +227,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `keyspace ${subject}: no owner for ${digits(count)} of ${counted(total, "range")}`,
     `if this lasts, see \`${commandLine("range list", [subject], { unowned: true })}\` ` +
       "and `explain range`",
+  ],
+  copyAwaited: ({ count, keyspace, subject }) => [
+    "critical",
+    `keyspace ${keyspace}: requests to ${counted(count, "range")} wait for node ${subject}`,
+    `start it, or run \`${commandLine("node remove", [subject])}\` if it is gone for good`,
   ],
   writesRefused: ({ count, subject }) => [
     "critical",

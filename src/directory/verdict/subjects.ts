@@ -9,6 +9,7 @@ import { type ProblemKind, SERVER_SUBJECT } from "./problems.ts";
 
 const NODE_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
   "certificateExpiring",
+  "copyAwaited",
   "diskLow",
   "flushFails",
   "foreignData",

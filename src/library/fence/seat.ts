@@ -76,6 +76,8 @@ export async function takeSeat(options: SeatOptions): Promise<Seat> {
 export class Seat {
   readonly nodeId: string;
   readonly incarnation: Incarnation;
+  /** Whether `leave` has stopped it, and no other process has taken its place. */
+  hasLeft = false;
   readonly #options: SeatOptions;
   readonly #groups: readonly GroupSeat[];
   readonly #queue = new SeatEventQueue();
@@ -321,6 +323,7 @@ export class Seat {
     await this.close({ release: true });
     const groups = this.#groups.filter(({ session }) => !session.isClusterAway);
     const groupIds = groups.map(({ keeper }) => keeper.group);
+    this.hasLeft = mayClose;
     if (mayClose) await closeSessions(this.#options, owner, groupIds);
   }
 

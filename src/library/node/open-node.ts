@@ -33,8 +33,8 @@ export interface NodeParts {
   readonly attachment: MoverAttachment | undefined;
   /** undefined: the node does not report its load. */
   readonly measures: OwnMeasures | undefined;
-  /** Closes what was opened for the seat. */
-  readonly release: () => Promise<void>;
+  /** Closes what was opened for the seat. `isClean`: the node has left. */
+  readonly release: (isClean: boolean) => Promise<void>;
 }
 
 export interface NodeHooks extends Pick<ParticipantsParts, "node" | "warn"> {
@@ -59,9 +59,9 @@ export async function openNode<Node>(
   const stopping = new AbortController();
   const stopped = stopping.signal;
   let attachment: MoverAttachment | undefined;
-  const release = async (): Promise<void> => {
+  const release = async (isClean: boolean): Promise<void> => {
     stopping.abort();
-    await attachment?.close();
+    await attachment?.close(isClean);
     await renewals?.close();
     await data.close();
     hooks.onStopped();
@@ -110,7 +110,7 @@ export async function openNode<Node>(
     return build({ host, options, seat, keyspaces, life, observer, attachment, measures, release });
   } catch (error) {
     await seat?.close({ release: true });
-    await release();
+    await release(false);
     throw error;
   }
 }

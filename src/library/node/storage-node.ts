@@ -369,7 +369,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     await this.seat.close({ release: false }).catch(warn);
     const last = [life.ranges.whenIdle().then(this.#whenWorkEnds), ...this.#fronts.drains()];
     await limited(Promise.all(last), host.timers, LAST_LISTENERS_MS);
-    await release().catch(warn);
+    await release(this.seat.hasLeft).catch(warn);
     this.#unsubscribe();
     if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);
     void life.participants.call({ name: "stopped", subject: this.#failure });

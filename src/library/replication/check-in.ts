@@ -16,6 +16,7 @@ import type {
 } from "../../common/wire/api.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
 import { type Holding, isComplete } from "./holdings/holding.ts";
+import { AwaitedCopiesCensus } from "./owner/awaited-copies.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
 import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
@@ -53,6 +54,7 @@ export class CheckIns {
    */
   readonly #deleting = new Set<string>();
   readonly #deleted: DeletionRef[] = [];
+  readonly #awaited = new AwaitedCopiesCensus();
   #isChecking = false;
   #last: CheckInAnswer | undefined;
   #probes: readonly Peer[] = [];
@@ -136,7 +138,9 @@ export class CheckIns {
     );
     this.#emptyIds = new Set(empty);
     const { address } = endpoint;
-    const request = { owner, group, address, deleted, ...health, emptyRangeIds: empty };
+    const awaitedCopies = this.#awaited.take(links.hasLost ? this.#with.owned.all() : [], group);
+    const ranges = { emptyRangeIds: empty, awaitedCopies };
+    const request = { owner, group, address, deleted, ...health, ...ranges };
     const answer = await client.moves.checkIn(request, { signal });
     if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
     if (answer.knowsSlowNodes === true) links.slowness.olderShards.delete(group);

@@ -10,6 +10,7 @@ import type { Bytes } from "../../common/base/bytes.ts";
 import { sleep } from "../client/wait.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
+import type { StoreSteps } from "../fence/lineage/store-steps.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { RangeLookup } from "../fence/participant.ts";
 import type { Seat } from "../fence/seat.ts";
@@ -43,6 +44,7 @@ import { Delays } from "./slow/delays.ts";
 import { StoreAcceptance } from "./store/acceptance.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
+import { PositionLog } from "./store/positions.ts";
 import { Trails } from "./store/trail.ts";
 
 export interface MoverParts
@@ -60,6 +62,7 @@ export interface MoverParts
   readonly measures: OwnMeasures | undefined;
   /** The store as the application gave it. `store` also watches for its faults. */
   readonly ownStore: MoverContext["store"];
+  readonly steps: StoreSteps | undefined;
 }
 
 /** A key that a request uses, as spans see it. */
@@ -81,6 +84,8 @@ export class Mover implements RangeCopies {
   readonly archives: ArchiveService;
   /** The owned ranges, which lie in the node's table. */
   readonly owned: ReplicationParticipant;
+  /** undefined: the library keeps no records in the store. */
+  readonly positions: PositionLog | undefined;
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
   readonly #receiver: Receiver;
@@ -94,7 +99,7 @@ export class Mover implements RangeCopies {
   #isSteppingDown = false;
 
   constructor(parts: MoverParts) {
-    const { keyspaces, measures, ownStore, seat, tail } = parts;
+    const { keyspaces, measures, ownStore, seat, steps, tail } = parts;
     const { incarnation, nodeId } = seat;
     const pace = new CopyPace(parts.clock);
     this.handlers = new Handlers(tail, pace);
@@ -114,8 +119,13 @@ export class Mover implements RangeCopies {
     const acceptance = new StoreAcceptance({
       ...context,
       checkIn: (group) => this.#checkInsOf(group).call(),
-      onAccepted: () => this.#tellShards(),
+      onAccepted: () => {
+        steps?.onStoreAccepted();
+        this.#tellShards();
+      },
     });
+    const isOwn = (): boolean => acceptance.isOwn;
+    this.positions = tail && steps && new PositionLog({ ...context, tail, steps, isOwn });
     this.#context = {
       ...context,
       pace,
@@ -170,6 +180,7 @@ export class Mover implements RangeCopies {
       )
       .catch(warn);
     this.#context.room?.run(this.#receiver).catch(warn);
+    this.positions?.run().catch(warn);
     probeRegularly(this.#context, {
       probes,
       isInUse: (namespace) => this.owned.hasRangeIn(namespace),

@@ -1,7 +1,7 @@
 // `cadastre node drain | undrain | remove`: taking a storage node out of service, for a while or
 // for good.
 import type { Command } from "commander";
-import type { DescribeNodeAnswer } from "../../../common/wire/api.ts";
+import type { DescribeNodeAnswer, LossFallback } from "../../../common/wire/api.ts";
 import { asCoordinationError } from "../../../library/client/errors.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import type { CliContext } from "../../context.ts";
@@ -15,6 +15,7 @@ import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { delayFinder } from "./drain-delays.ts";
 import { type DrainProgress, oldCopiesText, stayingText, untilDrained } from "./drain-wait.ts";
+import { fallbacksJson, fallbackText, findFallbacks } from "./fallbacks.ts";
 
 const WITH_OLD_COPIES = { allowPartial: true, countOldCopies: true } as const;
 
@@ -48,7 +49,7 @@ export function registerLifeCycle(node: Command, context: CliContext, world: Ver
   const remove = verb("remove", "Remove a stopped node, and free its id for a new, empty disk.")
     .option(
       "--accept-data-loss",
-      "let ranges whose only data is on this node start empty elsewhere",
+      "let ranges whose only data is on this node fall back on an older copy, or start empty",
     )
     .option("--yes", "confirms --accept-data-loss")
     .action((id: string, options: RemoveOptions) => removeNode(world, context, id, options));
@@ -163,7 +164,7 @@ async function removeNode(
 ): Promise<void> {
   if (acceptDataLoss && !yes) {
     throw new CliError({
-      message: `ranges whose data only ${nodeId} has would start empty on other nodes`,
+      message: `ranges whose data only ${nodeId} has would fall back on an older copy, or start empty`,
       remedy: "add --yes if that data is permanently lost",
       exit: EXIT.conflict,
     });
@@ -172,6 +173,8 @@ async function removeNode(
     const { nodes } = await listAllNodes(client, call);
     const incarnation = nodes.find((node) => node.nodeId === nodeId)?.incarnation;
     let oldCopies = 0;
+    const mayLose = acceptDataLoss && incarnation !== undefined;
+    const fallbacks = mayLose ? await findFallbacks(client, { nodeId }, call) : [];
     if (incarnation === undefined) {
       // A forgotten node is not listed, but the cluster may still know its id.
       await client.ownership
@@ -189,8 +192,8 @@ async function removeNode(
       await client.ownership.removeNode({ nodeId, incarnation, acceptDataLoss }, call);
     }
     context.print({
-      json: () => ({ nodeId, removed: true }),
-      text: () => `Removed ${nodeId}. Its id is free.`,
+      json: () => ({ nodeId, removed: true, ...fallbacksJson(fallbacks) }),
+      text: () => [`Removed ${nodeId}. Its id is free.`, ...fallbacks.map(removalLine)].join("\n"),
     });
     if (oldCopies === 0) return;
     context.note(
@@ -198,4 +201,9 @@ async function removeNode(
         "Erase its store and its data directory before you use them again.",
     );
   });
+}
+
+function removalLine(fallback: LossFallback): string {
+  const verb = fallback.nodeId === undefined ? "Starting empty" : "Falling back";
+  return `${verb} in ${fallbackText(fallback)}.`;
 }

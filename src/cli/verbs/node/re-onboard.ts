@@ -20,6 +20,7 @@ import { sendGrants } from "../grant/send-grants.ts";
 import { addExamples } from "../../messages/help.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { fallbacksJson, fallbackText, findFallbacks } from "./fallbacks.ts";
 
 interface ReOnboardOptions {
   readonly range?: readonly string[];
@@ -31,7 +32,8 @@ export function registerReOnboard(node: Command, context: CliContext, world: Ver
     .command("re-onboard")
     .description(
       "Let a storage node serve ranges whose data it does not have, and accept its store if that " +
-        "was replaced. The missing data is lost unless another node has a copy.",
+        "was replaced. A range falls back on the newest complete copy that any node has, and " +
+        "otherwise on what this node has.",
     )
     .argument("<id>", "node id", parseName)
     .option(
@@ -63,7 +65,6 @@ async function reOnboardNode(
     const ranges = await rangesOf(client, { node, listed }, options, call);
     for (const keyspace of new Set(ranges.map(({ descriptor }) => descriptor.keyspace)))
       noteNotJoined(context, [node], keyspace);
-    const count = countText(ranges.length, "range");
     const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call).catch(
       (error: unknown) => {
         const isOld =
@@ -74,21 +75,9 @@ async function reOnboardNode(
         return false;
       },
     );
-    if (hasNewStore && options.yes !== true) {
-      const lost = ranges.length > 0 ? `, and start over with ${count}` : "";
-      throw new CliError({
-        message: `${nodeId} would keep the store that has replaced its own${lost}`,
-        remedy: "mount its volume and restart it, or add --yes if the old store is gone for good",
-        exit: EXIT.conflict,
-      });
-    }
-    if (ranges.length > 0 && options.yes !== true) {
-      throw new CliError({
-        message: `${nodeId} would start over with ${count}, without their earlier data`,
-        remedy: "grant them to a node that has the data, or add --yes to accept the loss",
-        exit: EXIT.conflict,
-      });
-    }
+    const fallbacks = await findFallbacks(client, { nodeId, ranges }, call);
+    const copies = fallbacks.filter((one) => one.nodeId !== undefined).map(fallbackText);
+    if (options.yes !== true) askFirst({ nodeId, rangeCount: ranges.length, hasNewStore, copies });
     const report = await sendGrants(
       client,
       ranges.map((item) => ({ item, nodeId })),
@@ -110,15 +99,55 @@ async function reOnboardNode(
         : await acceptStore(client, { nodeId }, listed, call));
     const where = storeAccepted ? ", and its new store is accepted" : "";
     const rangeIds = report.done.map(({ outcome }) => outcome.rangeId);
+    const taken = rangeIds.length === 0 ? [] : fallbacks;
     context.print({
-      json: () => ({ nodeId, rangeIds, ...(storeAccepted && { storeAccepted }) }),
-      text: () => `${nodeId} starts over with ${countText(rangeIds.length, "range")}${where}.`,
+      json: () => ({
+        nodeId,
+        rangeIds,
+        ...(storeAccepted && { storeAccepted }),
+        ...fallbacksJson(taken),
+      }),
+      text: () =>
+        [
+          `${nodeId} starts over with ${countText(rangeIds.length, "range")}${where}.`,
+          ...taken
+            .filter((one) => one.nodeId !== undefined)
+            .map((one) => `Unless its own is newer, it falls back in ${fallbackText(one)}.`),
+        ].join("\n"),
     });
     context.setExitCode(exitOfReport(report));
     if (options.range === undefined) notePartial(context, listed);
     const error = incompleteError(report);
     if (error !== undefined) throw error;
   });
+}
+
+interface Loss {
+  readonly nodeId: string;
+  readonly rangeCount: number;
+  readonly hasNewStore: boolean;
+  readonly copies: readonly string[];
+}
+
+/** Throws if there is anything to accept. */
+function askFirst({ copies, hasNewStore, nodeId, rangeCount }: Loss): void {
+  const count = countText(rangeCount, "range");
+  const fallback = copies.length === 0 ? "" : `; it would fall back in ${copies.join("; and in ")}`;
+  if (hasNewStore) {
+    const lost = rangeCount > 0 ? `, and start over with ${count}` : "";
+    throw new CliError({
+      message: `${nodeId} would keep the store that has replaced its own${lost}${fallback}`,
+      remedy: "mount its volume and restart it, or add --yes if the old store is gone for good",
+      exit: EXIT.conflict,
+    });
+  }
+  if (rangeCount > 0) {
+    throw new CliError({
+      message: `${nodeId} would start over with ${count}, without their earlier data${fallback}`,
+      remedy: "grant them to a node that has the data, or add --yes to accept the loss",
+      exit: EXIT.conflict,
+    });
+  }
 }
 
 /** Whether the node has a store to accept. It reports that to every shard, so one is enough. */

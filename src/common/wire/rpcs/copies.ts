@@ -101,6 +101,14 @@ export interface CheckInRequest {
   readonly room?: NodeRoom | undefined;
   /** It copies with its store's own tool, so only to nodes that do the same. */
   readonly usesOwnTool?: boolean | undefined;
+  readonly awaitedCopies?: readonly AwaitedCopies[] | undefined;
+}
+
+/** Ranges of the caller that serve no request until another node answers. */
+export interface AwaitedCopies {
+  readonly keyspace: string;
+  readonly nodeId: string;
+  readonly rangeCount: number;
 }
 
 export interface CheckInAnswer {
@@ -133,8 +141,8 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
   isRoutine: true,
   retry: "idempotent",
   onSplit: "byCaller",
-  // Only the leader's planner has a use for the room, which is not in the log.
-  leaderSince: ({ room }) => room && COPIES_VERSION,
+  // Only the leader has a use for these, which are not in the log.
+  leaderSince: ({ awaitedCopies, room }) => (room ?? awaitedCopies) && COPIES_VERSION,
   request: message({
     owner,
     group: uint32(),
@@ -148,6 +156,9 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     unacceptedStoreId: optional(name),
     room: optional(nodeRoom),
     usesOwnTool: flag,
+    awaitedCopies: optional(
+      list(message({ keyspace: name, nodeId: name, rangeCount: uint32() }), { max: PROBES_MAX }),
+    ),
   }),
   answer: message({
     header,

@@ -6,12 +6,13 @@
  */
 
 import type { Revision } from "../../../common/base/brands.ts";
+import type { NodeRoom } from "../../../common/base/room.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import { Blame } from "./blame/blame.ts";
 import { Returns } from "./blame/returns.ts";
 import { Attempts } from "./attempts.ts";
 import { Backoffs } from "./backoffs.ts";
-import { Rooms } from "./rooms.ts";
+import { CheckInReports } from "./check-ins.ts";
 import { TUNING } from "../tuning.ts";
 import { Homes } from "./homes.ts";
 import { MisplacedGrants } from "./misplaced.ts";
@@ -26,6 +27,13 @@ interface Sample {
   readonly atMs: number;
 }
 
+/** Ranges whose owner serves no request until another node answers. */
+interface AwaitedCopies {
+  readonly keyspace: string;
+  readonly nodeId: string;
+  readonly rangeCount: number;
+}
+
 export class Observations {
   readonly attempts: Attempts = new Attempts();
   readonly backoffs: Backoffs = new Backoffs();
@@ -35,7 +43,8 @@ export class Observations {
   readonly misplaced: MisplacedGrants = new MisplacedGrants();
   readonly outages: Outages = new Outages();
   readonly returns: Returns = new Returns();
-  readonly rooms: Rooms = new Rooms();
+  readonly rooms: CheckInReports<NodeRoom> = new CheckInReports();
+  readonly awaitedCopies: CheckInReports<readonly AwaitedCopies[]> = new CheckInReports();
   #samples: Sample[] = [];
   readonly #awaySinceMs = new Map<string, number>();
   #awayStamp: number | undefined;

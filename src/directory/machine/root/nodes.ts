@@ -39,6 +39,7 @@ import {
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { rebindingsOf } from "./rebinding.ts";
 import { REGISTER_NODE_FORMS, type RegisterNode } from "./registry/register-node.ts";
+import { storePositionsOf } from "./registry/store-positions.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
 import {
   membersTable,
@@ -219,6 +220,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   const node: NodeRecord = { ...facts, incarnation, predecessor, provenSince };
   state.registryBytes += registrationBytes(command) - storedBytes(state, nodeId);
   state.nodes.set(nodeId, node);
+  if (!isSameData) storePositionsOf(state).delete(nodeId);
   forgottenNodesOf(state).delete(nodeId);
   putProfile(state, nodeId, { ...nodeProfile(state, nodeId), keyspaces, isLeaving: false });
   state.addressSequences.delete(nodeId);
@@ -343,6 +345,7 @@ function removeNode(
   state.reportingNodes.delete(nodeId);
   state.nodeMembers.delete(nodeId);
   claimTimesOf(state).delete(nodeId);
+  storePositionsOf(state).delete(nodeId);
   putKeyRules(state, nodeId, undefined);
   rebindingsOf(state).delete(nodeId);
   state.nodeRemovedRevision = state.revision;

@@ -45,6 +45,8 @@ import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
 import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
+import { previewLoss } from "./moves/losses.ts";
+import { logStorePosition } from "./moves/store-positions.ts";
 import { acceptStore } from "./moves/stores.ts";
 import { listEvents } from "./history/recent.ts";
 import { getVerdict } from "./problems/verdict.ts";
@@ -85,6 +87,8 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...copies,
   ...checks,
   acceptStore,
+  previewLoss,
+  logStorePosition,
   listEvents,
   getVerdict,
   reportUnreachable,

@@ -135,6 +135,7 @@ export class NodeLineage {
       return isPlain ? this.check(signal) : this.otherClusterText;
     }
     this.#isVouchedFor = true;
+    if (this.storeSteps !== undefined) this.storeSteps.logged = answer.storePosition;
     const isAdopted = answer.isAdopted === true;
     await this.#noteUnjudged(own.length > 0, isAdopted);
     // This cluster has made those keyspaces after the node's marks, so its map proves nothing.

@@ -19,7 +19,7 @@ export interface LineageStore {
   /** As of the opening. */
   readonly lineage: string | undefined;
   record(lineage: string): Promise<void>;
-  /** As of the opening. It rises after each change of the node's ranges. */
+  /** As of the opening. It rises after writes, and after each change of the node's ranges. */
   readonly step: number;
   recordStep(step: number): Promise<void>;
   /** What the store has, or once had, of each span. */

@@ -1,51 +1,69 @@
 /**
- * A counter that a node's store and its directory both record after each change of its ranges. A
- * store whose counter is behind the directory's was put back to an older image.
+ * A store's position: a counter that the node raises in its store after writes and after changes
+ * of its ranges. The data directory records it too, and the cluster logs it. A store whose counter
+ * is behind either was put back to an older image.
  */
 
+import type { StorePosition } from "../../../common/wire/api.ts";
 import type { LineageStore } from "./own-data.ts";
 
 export class StoreSteps {
-  /** As of the opening. */
-  readonly isStoreOlder: boolean;
+  /** What the cluster had logged when it admitted the node. */
+  logged: StorePosition | undefined;
   readonly #store: LineageStore;
+  readonly #noted: number;
   readonly #note: (step: number) => Promise<void>;
   #step: number;
   #isStoreOwn = true;
-  #isWriting = false;
-  #isDue = false;
+  #last: Promise<unknown> = Promise.resolve();
 
   /** `noted` is the directory's counter, and `note` writes it. */
   constructor(store: LineageStore, noted: number, note: (step: number) => Promise<void>) {
-    this.isStoreOlder = store.step < noted;
     this.#store = store;
+    this.#noted = noted;
     this.#note = note;
-    this.#step = Math.max(store.step, noted);
+    this.#step = store.step;
+  }
+
+  /** As of the opening. */
+  get isStoreOlder(): boolean {
+    return this.#store.step < this.#known;
   }
 
   /** Whether this store is accepted or the node's own comes back, neither may look old then. */
   async onOtherStore(): Promise<void> {
     this.#isStoreOwn = false;
+    this.#step = Math.max(this.#step, this.#known);
     if (this.#step > 0) await this.#store.recordStep(this.#step);
   }
 
+  onStoreAccepted(): void {
+    this.#isStoreOwn = true;
+  }
+
   /**
-   * The store goes first, so a crash can only leave it ahead. A store may reorder writes that
-   * overlap, so there is one at a time. A store that fails is noticed elsewhere.
+   * Resolves with a position that has become durable after this call; undefined: the store failed,
+   * which is noticed elsewhere. The store goes first, so a crash can only leave it ahead. A store
+   * may reorder writes that overlap, so there is one at a time.
    */
-  async advance(stopped: AbortSignal): Promise<void> {
-    this.#isDue = true;
-    if (this.#isWriting) return;
-    this.#isWriting = true;
-    while (this.#isDue && !stopped.aborted) {
-      this.#isDue = false;
-      const step = ++this.#step;
-      const isStored = await this.#store.recordStep(step).then(
-        () => true,
-        () => false,
-      );
+  advance(stopped: AbortSignal): Promise<number | undefined> {
+    const write = async (): Promise<number | undefined> => {
+      const step = (this.#step = Math.max(this.#step, this.#known) + 1);
+      const isStored =
+        !stopped.aborted &&
+        (await this.#store.recordStep(step).then(
+          () => true,
+          () => false,
+        ));
       if (isStored && this.#isStoreOwn && !stopped.aborted) await this.#note(step);
-    }
-    this.#isWriting = false;
+      return isStored ? step : undefined;
+    };
+    const written = this.#last.then(write);
+    this.#last = written;
+    return written;
+  }
+
+  get #known(): number {
+    return Math.max(this.#noted, this.logged?.position ?? 0);
   }
 }

@@ -16,6 +16,7 @@ import { limited } from "../../client/wait.ts";
 import { REPLY, toFrame } from "../../replication/messages.ts";
 import { Mover } from "../../replication/mover.ts";
 import { openStore } from "../../replication/store/open-store.ts";
+import { readCleanStop } from "../../replication/store/positions.ts";
 import { provenEpoch, withCopies } from "../../replication/store/vouching.ts";
 import { TlsError } from "../../../common/tls/read-text.ts";
 import type { Host } from "../../host.ts";
@@ -43,8 +44,8 @@ export interface MoverAttachment {
   start(seat: Seat, warn: (error: unknown) => void): Moving;
   /** Tells the owners of this node's copies that it has stopped. */
   sayLeaving(): Promise<void>;
-  /** Resolves when the mover no longer writes to the store. */
-  close(): Promise<void>;
+  /** Resolves when the mover no longer writes to the store. `isClean`: the node has left. */
+  close(isClean: boolean): Promise<void>;
 }
 
 interface Parts {
@@ -67,10 +68,12 @@ export async function attachMover(
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
   const isLocal = (name: string): boolean => keyspaces.get(name)?.dataKind === "local";
-  const isStoreOlder = lineage?.storeSteps?.isStoreOlder;
+  const steps = lineage?.storeSteps;
+  const isStoreOlder = steps?.isStoreOlder;
   const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal, isStoreOlder };
   const opened = await openStore(store, user, clock, host.moverLimits);
-  if (opened.identity.kind !== "own") await lineage?.storeSteps?.onOtherStore();
+  if (opened.identity.kind !== "own") await steps?.onOtherStore();
+  const resumeCleanStop = await readCleanStop(opened, steps?.logged);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
@@ -103,7 +106,10 @@ export async function attachMover(
       },
     },
     onEvent: (event) => {
-      if (event.kind === "registered") groups = event.groups;
+      if (event.kind === "registered") {
+        groups = event.groups;
+        resumeCleanStop(event.incarnation, event.predecessor);
+      }
       mover?.onEvent(event);
       ranges.onEvent(event);
     },
@@ -114,16 +120,17 @@ export async function attachMover(
       const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
       const onReady = (): void => life.queue.wake();
       const node = { seat, ranges: life.ranges, keyspaces, onReady, measures, ownStore: store };
-      mover = new Mover({ ...world, ...opened, ...node, lineage });
+      mover = new Mover({ ...world, ...opened, ...node, lineage, steps });
       life.ranges.add(mover.owned);
       WRITE_FENCES.set(store, new WriteFence({ ...world, ...opened, mover, life, keyspaces }));
       mover.start(groups);
       return { mover, ranges };
     },
     sayLeaving: async () => mover?.sayLeaving(),
-    close: async () => {
+    close: async (isClean) => {
       await endpoint.close();
       await opened.holdings.whenIdle();
+      if (isClean) await mover?.positions?.stop();
     },
   };
 }

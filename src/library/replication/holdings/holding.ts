@@ -87,6 +87,14 @@ export function isComplete({ role }: SharedHolding): boolean {
   return role === "owner" || role === "copy";
 }
 
+/** In the version of a copy that is whole, but on a store that has fallen behind. */
+export const OUTDATED = "#outdated";
+
+/** Such a copy proves nothing. It competes by its version only after an accepted loss. */
+export function isOutdated({ role, version }: SharedHolding): boolean {
+  return role === "partial" && version?.nodeId === OUTDATED;
+}
+
 export function horizonOf(holdings: readonly Holding[]): number {
   return holdings.reduce((latest, { horizonMs = 0 }) => Math.max(latest, horizonMs), 0);
 }

@@ -54,6 +54,8 @@ const STORED: codec.Codec<{ readonly format: number; readonly holding: Holding }
 export class Holdings {
   /** A purge has erased records, so a span without one may once have had data. */
   hasErased = false;
+  /** How many holdings this process has stored, each with the data that it describes. */
+  writeCount = 0;
   readonly #store: RangeMover | undefined;
   /**
    * By namespace, so that the data of a deleted keyspace stays on record beside its successor's.
@@ -170,6 +172,7 @@ export class Holdings {
       this.#inDoubt.add(holding.namespace, holding);
       throw error;
     }
+    this.writeCount++;
     this.#set(holding);
   }
 

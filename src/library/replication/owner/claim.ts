@@ -10,6 +10,7 @@ import {
   type Holding,
   horizonOf,
   isComplete,
+  isOutdated,
 } from "../holdings/holding.ts";
 import type { MoverContext } from "../ports.ts";
 import { damageIn } from "../store/damage.ts";
@@ -40,13 +41,13 @@ export interface ClaimTerms {
 
 /** What the node has for each key of the range, as of the tail's last pull. */
 export function ownParts({ holdings, tail }: MoverContext, range: HeldRange): Holding[] {
-  const complete = holdings.within(range).filter(isComplete);
+  const complete = holdings.within(range).filter((one) => isComplete(one) || isOutdated(one));
   const gaps = gapsIn(
     range.span,
     complete.map(({ span }) => span),
   );
   return [
-    ...complete.map((one) => tail?.sealed(one) ?? one),
+    ...complete.map((one) => (isOutdated(one) ? asBypassed(one) : (tail?.sealed(one) ?? one))),
     ...gaps.map((span) => ({ ...range, span, role: "partial", epoch: 0 }) as const),
   ];
 }

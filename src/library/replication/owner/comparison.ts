@@ -6,7 +6,13 @@
 
 import { type Bytes, compareBytes } from "../../../common/base/bytes.ts";
 import { type Span, spansOverlap } from "../../../common/base/span.ts";
-import { common, isComplete, isWhole, type SharedHolding } from "../holdings/holding.ts";
+import {
+  common,
+  isComplete,
+  isOutdated,
+  isWhole,
+  type SharedHolding,
+} from "../holdings/holding.ts";
 import { isAhead, UNWRITTEN } from "../holdings/version.ts";
 
 /** How another member's copy stands to the owner's. */
@@ -15,11 +21,16 @@ export type Standing =
   /** After a merge, each is ahead on one side of this key. */
   | { readonly kind: "crossed"; readonly splitKey: Bytes };
 
+/** `isAfterLoss`: an operator has accepted a loss, so the copies on older images count too. */
 export function standingOf(
   span: Span,
   own: readonly SharedHolding[],
-  theirs: readonly SharedHolding[],
+  told: readonly SharedHolding[],
+  isAfterLoss = false,
 ): Standing {
+  const theirs = told.map((one): SharedHolding => {
+    return isAfterLoss && isOutdated(one) ? { ...one, role: "copy" } : one;
+  });
   let [aheadAt, behindAt]: (Bytes | undefined)[] = [];
   for (const copy of theirs.filter(isComplete)) {
     for (const part of own.filter((one) => spansOverlap(one.span, copy.span))) {

@@ -68,6 +68,10 @@ export class Links {
       .slice(0, NAMES_MAX);
   }
 
+  get hasLost(): boolean {
+    return [...this.#links.values()].some(({ isLost }) => isLost);
+  }
+
   /** Keeps links to these nodes, and returns the ids of those that answer. */
   probe(peers: readonly Peer[]): string[] {
     return peers.flatMap(({ address, nodeId }) => {

@@ -79,6 +79,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
   #claim: Claim | undefined;
   #started: Promise<void> = Promise.resolve();
   #isStarted = false;
+  #needsNoData = false;
   /** A store that replicates by itself has no log, so every request counts as a write. */
   #requestCount = 0;
 
@@ -117,6 +118,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
    * because the range is new or an operator has accepted a loss.
    */
   start(isLocal: Promise<boolean>, needsNoData: boolean): Promise<void> {
+    this.#needsNoData = needsNoData;
     this.#started = isLocal.then(async (hasData) => {
       if (hasData) await this.#start(needsNoData);
       this.#isStarted = true;
@@ -180,7 +182,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
   }
 
   async onOpened(follower: Follower, theirs: readonly SharedHolding[]): Promise<Claim> {
-    const standing = standingOf(this.span, this.parts, theirs);
+    const standing = standingOf(this.span, this.parts, theirs, this.#needsNoData);
     const isLate = this.#isStarted;
     if (!isLate) this.#verification.note(follower, standing);
     await this.#started;

@@ -4,7 +4,13 @@
  * that differ. A sole copy stays, and its store serves what it can verify.
  */
 
-import { type HeldRange, type Holding, isComplete } from "../holdings/holding.ts";
+import {
+  OUTDATED,
+  type HeldRange,
+  type Holding,
+  isOutdated,
+  isComplete,
+} from "../holdings/holding.ts";
 import type { MoverContext } from "../ports.ts";
 import type { DataRange, StoreDamage } from "../range-mover.ts";
 
@@ -13,7 +19,7 @@ const DAMAGED = "#damaged";
 
 /** Whether the copy may have acknowledged writes that no other copy has. */
 export function mayHaveOnlyWrites(holding: Holding): boolean {
-  return isComplete(holding) || holding.version?.nodeId === DAMAGED;
+  return isComplete(holding) || holding.version?.nodeId === DAMAGED || isOutdated(holding);
 }
 
 export function damageIn(
@@ -49,12 +55,12 @@ export async function giveUpIfDamaged(
  */
 export async function distrustCopies(
   holdings: MoverContext["holdings"],
-  isBehind: (keyspace: string) => boolean,
+  applies: (keyspace: string) => boolean,
 ): Promise<void> {
-  const behind = holdings.all().filter((one) => isComplete(one) && isBehind(one.keyspace));
+  const behind = holdings.all().filter((one) => isComplete(one) && applies(one.keyspace));
   await Promise.all(
     behind.map(({ epoch, keyspace, namespace, span, version: last }) => {
-      const version = last && { ...last, nodeId: DAMAGED };
+      const version = last && { ...last, nodeId: OUTDATED };
       return holdings.write({ keyspace, namespace, span, role: "partial", epoch, version });
     }),
   );

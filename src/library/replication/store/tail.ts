@@ -41,6 +41,8 @@ export class Tail {
   readonly horizon: Horizon;
   /** No mover had used this store when the process started. */
   wasBlank = false;
+  /** How many writes to owned ranges it has read. */
+  writeCount = 0;
   /** Sees every change first, and returns what is to be replicated of it. */
   screen: (change: LoggedChange) => LoggedChange = (change) => change;
   /** Is told of every write to an owned range. */
@@ -269,6 +271,7 @@ export class Tail {
     holding.written = this.#written.add(holding.written, { from, position }, change);
     this.#listeners.get(holding)?.(change);
     holding.wroteAt = position;
+    this.writeCount++;
     this.#unsaved.add(holding);
   }
 }

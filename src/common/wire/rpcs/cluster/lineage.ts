@@ -12,6 +12,7 @@ import { bool, flag, uint32, uint64 } from "../../protobuf/scalars.ts";
 import { type Rpc, unary } from "../../rpc.ts";
 import { type Header, header, key, name } from "../common.ts";
 import { uuid } from "../nodes.ts";
+import { type StorePosition, storePosition } from "./stores.ts";
 
 /** An epoch that a storage node has stored for a key. */
 export interface KeyEpoch {
@@ -83,6 +84,8 @@ export interface CheckLineageAnswer {
   readonly isAdmitted: boolean;
   /** An operator has told the node to take the cluster's lineage. */
   readonly isAdopted?: boolean | undefined;
+  /** The latest that was logged for this id and data directory. */
+  readonly storePosition?: StorePosition | undefined;
 }
 
 /** Nodes ask at every cluster version, so it names none. Older servers answer INVALID. */
@@ -109,6 +112,7 @@ export const checkLineage: Rpc<"ownership", CheckLineageRequest, CheckLineageAns
       isAdmitted: bool,
       isAdopted: flag,
       generationId: optional(uuid),
+      storePosition: optional(storePosition),
     }),
   },
 );

@@ -112,6 +112,13 @@ export interface MapDeclaration<State, Key, Value> {
   /** How the key is stored, or how it follows from the value. */
   readonly key: Codec<Key> | ((value: Value) => Key);
   readonly value: Codec<Value>;
+  /** Another form, for the values that have something which `value` cannot store. */
+  readonly later?: {
+    readonly tag: number;
+    readonly version: number;
+    readonly value: Codec<Value>;
+    when(value: Value): boolean;
+  };
   /** Checks a loaded entry and updates what is derived from it. Returns what is wrong. */
   loaded?(state: State, key: Key, value: Value): string | undefined;
 }
@@ -120,27 +127,36 @@ export interface MapDeclaration<State, Key, Value> {
 export function mapTable<State extends TableState, Key extends string | number, Value>(
   declaration: MapDeclaration<State, Key, Value>,
 ): Table<State> {
-  const { tag, version = FIRST_VERSION, position = tag, key: keyForm } = declaration;
+  const { later, tag, version = FIRST_VERSION, position = tag, key: keyForm } = declaration;
   type Entry = { readonly key: Key; readonly value: Value };
-  const fields: Codec<Entry> = {
+  type Stored = ({ kind: "entry" } & Entry) | ({ kind: "later" } & Entry);
+  const fieldsOf = (codec: Codec<Value>): Codec<Entry> => ({
     write(writer, { key, value }) {
       if (typeof keyForm !== "function") keyForm.write(writer, key);
-      declaration.value.write(writer, value);
+      codec.write(writer, value);
     },
     read(reader) {
       if (typeof keyForm !== "function") {
-        return { key: keyForm.read(reader), value: declaration.value.read(reader) };
+        return { key: keyForm.read(reader), value: codec.read(reader) };
       }
-      const value = declaration.value.read(reader);
+      const value = codec.read(reader);
       return { key: keyForm(value), value };
     },
-  };
-  function* entriesOf(view: FrozenMap<Key, Value>): Generator<{ kind: "entry" } & Entry> {
-    for (const [key, value] of view.entries()) yield { kind: "entry", key, value };
+  });
+  function* entriesOf(view: FrozenMap<Key, Value>): Generator<Stored> {
+    for (const [key, value] of view.entries())
+      yield { kind: later?.when(value) === true ? "later" : "entry", key, value };
   }
-  return table<State, { kind: "entry"; key: Key; value: Value }>({
+  const after = ["start", "entry", "later"] as const;
+  const records = {
+    entry: { tag, version, after, fields: fieldsOf(declaration.value) },
+    ...(later && {
+      later: { tag: later.tag, version: later.version, after, fields: fieldsOf(later.value) },
+    }),
+  };
+  return table<State, Stored>({
     position,
-    records: { entry: { tag, version, fields } },
+    records: records as TableDeclaration<State, Stored>["records"],
     cut: (state, keep) => entriesOf(keep(declaration.map(state).freeze())),
     load: (state) => ({
       take({ key, value }) {

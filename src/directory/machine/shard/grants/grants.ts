@@ -3,6 +3,7 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../../../common/base/brands.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   type Codec,
@@ -165,13 +166,17 @@ interface Terms {
   readonly acceptsLoss?: boolean;
 }
 
+/** `prepare` is called for each range that will be granted, once no item can be refused. */
 export function grantRanges(
   state: ShardState,
   scope: EntryScope,
   command: Grant & Terms,
+  prepare?: (slot: RangeSlot, nodeId: string) => void,
 ): ShardResult {
   const plans = judgeItems(state, command.items, command);
   if ("reason" in plans) return plans;
+  for (const { kind, session, slot } of prepare === undefined ? [] : plans)
+    if (kind === "granted") prepare?.(slot, session.nodeId);
   return { kind: "grantsDone", outcomes: carryOut(state, scope, plans, command.handOver) };
 }
 
@@ -249,7 +254,9 @@ export function judgeItem(
   // Making a record copies its keys, so it is read only where it can matter.
   const isLagging =
     acceptsLoss !== true && replicas.length > 0 && !mayOwn(slot.record, item.nodeId);
-  const mayDelete = state.moves.deletions.size > 0;
+  // An accepted loss takes the node's orders to delete back.
+  const isRecalled = acceptsLoss === true && state.version >= DURABILITY_VERSION;
+  const mayDelete = state.moves.deletions.size > 0 && !isRecalled;
   if (isLagging || (mayDelete && isDeletingCopy(state, slot.record, item.nodeId))) {
     return refused(isLagging ? "notInSync" : "copyDeleting", item.nodeId, { range: slot.record });
   }

@@ -4,6 +4,7 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../../../common/base/brands.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, text } from "../../../../common/base/codec.ts";
 import { mapTable } from "../../common/snapshot/table.ts";
 import type { ShardResult } from "../answers.ts";
@@ -13,8 +14,10 @@ import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { epochCodec, type RangeEpoch, type UntrustedMark } from "../types.ts";
 import { type GrantItem, grantItemsCodec, grantRanges } from "./grants.ts";
 import { releaseRanges, reportOf } from "./owner-reports.ts";
+import { unretire } from "../moves/copies.ts";
 import { afterUntrusted } from "../moves/hooks.ts";
 import { acceptStoreOf } from "../moves/new-stores.ts";
+import { recallDeletions, relist, rivalsOf } from "../moves/salvage.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -79,12 +82,21 @@ function reportUntrusted(
   return result;
 }
 
-/** Grants unowned ranges to nodes that need hold nothing of them. All items or none. */
+/**
+ * Grants unowned ranges to nodes that need hold nothing of them. All items or none. The other
+ * copies on running nodes are listed too, so the grantee steps down if one of them is ahead.
+ */
 function reOnboard(state: ShardState, scope: EntryScope, { items }: ReOnboard): ShardResult {
   const marks = items.map(({ rangeId }) => [rangeId, state.untrusted.get(rangeId)] as const);
   for (const [rangeId] of marks) state.untrusted.delete(rangeId);
   const grant = { kind: "grant", items, onlyUnowned: true, handOver: false } as const;
-  const result = grantRanges(state, scope, { ...grant, acceptsLoss: true });
+  const result = grantRanges(state, scope, { ...grant, acceptsLoss: true }, (slot, nodeId) => {
+    if (state.version < DURABILITY_VERSION) return;
+    const rivalIds = rivalsOf(state, slot.record, nodeId);
+    if (rivalIds.length > 0) return relist(state, scope, slot, [nodeId, ...rivalIds]);
+    recallDeletions(state, slot.record, nodeId);
+    unretire(state, slot.record, nodeId);
+  });
   if (result.kind !== "grantsDone") {
     for (const [rangeId, mark] of marks) {
       if (mark !== undefined) state.untrusted.set(rangeId, mark);

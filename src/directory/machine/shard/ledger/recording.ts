@@ -157,15 +157,20 @@ function followsRequest(
   return (wish.splitKey === undefined) === (cause === "merged");
 }
 
+/** Raft's own entries have no stamp, so they are dated from the last one. 0: unknown. */
+export function wallMsAt({ ledger }: ShardState, timeMs: number): number {
+  return ledger?.wallMs ? ledger.wallMs + timeMs - ledger.stampedAtMs : 0;
+}
+
 function headingOf(
-  { ledger, revision, timeMs }: ShardState,
+  state: ShardState,
   keyspaceId: number,
   cause: LedgerCause,
   request: ShardRequest | undefined,
   wasRequested = false,
 ): Heading {
-  // Raft's own entries have no stamp, and are dated by the log time since the last one.
-  const wallMs = ledger?.wallMs ? ledger.wallMs + timeMs - ledger.stampedAtMs : 0;
+  const { revision } = state;
+  const wallMs = wallMsAt(state, state.timeMs);
   const reason = request?.command.kind === "grantNow" ? request.command.why : request?.reason;
   return { revision, wallMs, keyspaceId, cause, actor: request?.actor, reason, wasRequested };
 }

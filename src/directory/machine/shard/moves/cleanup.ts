@@ -11,7 +11,8 @@ import type { RangeRecord } from "../types.ts";
 import type { CleanUp } from "./commands.ts";
 import { copyOf } from "./copies.ts";
 import { finish } from "./moves.ts";
-import { MOVE_LIMITS, type MoveRecord, type RetiredCopy } from "./records.ts";
+import type { RetiredCopy } from "./old-copies.ts";
+import { MOVE_LIMITS, type MoveRecord } from "./records.ts";
 import { setList } from "./tables.ts";
 
 /** The leader proposes it for ranges of which {@link isCleanUpDue} holds. */
@@ -23,8 +24,9 @@ export function cleanUp(state: ShardState, scope: EntryScope, command: CleanUp):
     const { endKey, keyspaceId, startKey } = record;
     const order = { deletionId: scope.revision, rangeId, keyspaceId, startKey, endKey };
     const due = deletable(state, record, copyCount, scope.timeMs);
-    for (const { epoch: retiredEpoch, nodeId } of due) {
-      deletions.set(nodeId, [...(deletions.get(nodeId) ?? []), { ...order, retiredEpoch }]);
+    for (const { departure, epoch: retiredEpoch, nodeId } of due) {
+      const deletion = { ...order, retiredEpoch, ...(departure && { departure }) };
+      deletions.set(nodeId, [...(deletions.get(nodeId) ?? []), deletion]);
     }
     setList(retired, rangeId, retired.get(rangeId)?.filter((one) => !due.includes(one)) ?? []);
     const move = settling.get(rangeId);

@@ -5,11 +5,15 @@
  */
 
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { spansOverlap } from "../../../../common/base/span.ts";
+import { untrustedNodeId } from "../grants/untrusted-marks.ts";
+import { wallMsAt } from "../ledger/recording.ts";
 import { changeSlot } from "../ranges/slots.ts";
 import type { ShardState } from "../state.ts";
 import type { RangeRecord, RangeReplica, RangeSlot } from "../types.ts";
 import { isLost, isStalled, liveMover } from "./in-sync.ts";
+import { type Departure, NEVER_COMPLETE } from "./old-copies.ts";
 import { filterList, setList } from "./tables.ts";
 
 export function copyOf(record: RangeRecord, nodeId: string): RangeReplica | undefined {
@@ -28,16 +32,34 @@ export function hasOtherCopyInSync(
   return replicas.some((copy) => copy.inSync && copy.nodeId !== nodeId);
 }
 
-export function retire(
-  state: ShardState,
-  { epoch, rangeId }: RangeRecord,
-  nodeId: string,
-  keepMs = 0,
-): void {
+/** `listed` is the range's record from before the copy was removed. */
+export function retire(state: ShardState, listed: RangeRecord, nodeId: string, keepMs = 0): void {
+  const { epoch, rangeId } = listed;
+  const departure = departureOf(state, listed, nodeId);
   const others = state.moves.retired.get(rangeId)?.filter((one) => one.nodeId !== nodeId) ?? [];
   for (const marks of state.moves.marks) filterList(marks, rangeId, (one) => one.nodeId !== nodeId);
-  const keepUntilMs = state.timeMs + keepMs;
-  state.moves.retired.set(rangeId, [...others, { nodeId, epoch, keepUntilMs }]);
+  const copy = {
+    nodeId,
+    epoch,
+    keepUntilMs: state.timeMs + keepMs,
+    ...(departure && { departure }),
+  };
+  state.moves.retired.set(rangeId, [...others, copy]);
+}
+
+/** What it would mean if the node's copy left the range now. */
+export function departureOf(
+  state: ShardState,
+  record: RangeRecord,
+  nodeId: string,
+): Departure | undefined {
+  const copy = copyOf(record, nodeId);
+  if (copy === undefined || state.version < DURABILITY_VERSION) return undefined;
+  const hasGivenUp =
+    untrustedNodeId(state, record) === nodeId ||
+    state.moves.lost.get(record.rangeId)?.some((one) => one.nodeId === nodeId) === true;
+  if (!copy.inSync || hasGivenUp) return NEVER_COMPLETE;
+  return { revision: state.revision, wallMs: Math.max(0, wallMsAt(state, state.timeMs)) };
 }
 
 /** The node's data of the range is in use again, so no deletion may follow. */
@@ -75,7 +97,7 @@ export function grantCopies(state: ShardState, slot: RangeSlot, nodeId: string):
   changeSlot(state, slot, isHolder ? { record } : heldBy(state, record, own));
   state.moves.index(before, record);
   for (const copy of before.replicas) {
-    if (copyOf(record, copy.nodeId) === undefined) retire(state, record, copy.nodeId);
+    if (copyOf(record, copy.nodeId) === undefined) retire(state, before, copy.nodeId);
   }
   unretire(state, record, nodeId);
 }

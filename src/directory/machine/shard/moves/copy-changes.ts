@@ -51,9 +51,10 @@ export function removeCopy(
   nodeId: string,
 ): void {
   liftFor(state, scope, slot, nodeId);
-  const others = slot.record.replicas.filter((copy) => copy.nodeId !== nodeId);
+  const { record } = slot;
+  const others = record.replicas.filter((copy) => copy.nodeId !== nodeId);
   setCopies(state, scope, slot, others);
-  retire(state, slot.record, nodeId);
+  retire(state, record, nodeId);
 }
 
 /** Takes the successor back if it is this node. */

@@ -5,6 +5,7 @@
 import type { Incarnation } from "../../../../common/base/brands.ts";
 import {
   COPIES_VERSION,
+  DURABILITY_VERSION,
   GROWTH_VERSION,
   MOVES_VERSION as version,
 } from "../../../../common/base/cluster-version.ts";
@@ -35,7 +36,6 @@ import { checkIn, recordFindings, startCheck } from "./movers.ts";
 import { abortMove, startMove } from "./moves.ts";
 import {
   dataFindingsCodec,
-  deletionCodec,
   minimumCodec,
   MOVE_CAUSES,
   moveCodec,
@@ -47,10 +47,17 @@ import {
   nodeCheckCodec,
   positionCodec,
   progressCodec,
-  purgeCodec,
-  retiredCopyCodec,
   stallsCodec,
 } from "./records.ts";
+import {
+  datedDeletionCodec,
+  datedRetiredCodec,
+  deletionCodec,
+  isDated,
+  type OldCopy,
+  purgeCodec,
+  retiredCopyCodec,
+} from "./old-copies.ts";
 import { reportCopies } from "./reports.ts";
 import { afterRestore } from "./hooks.ts";
 
@@ -76,6 +83,11 @@ function hasRange({ rangesById }: ShardState, rangeId: string): string | undefin
 const byRange = { version, key: (move: MoveRecord) => move.rangeId, value: moveCodec };
 const byNode = { version, key: text };
 const byId = { version: COPIES_VERSION, key: text };
+
+const withDates = {
+  version: DURABILITY_VERSION,
+  when: (copies: readonly OldCopy[]): boolean => copies.some(isDated),
+};
 
 const checkInFields = {
   nodeId: text,
@@ -226,6 +238,7 @@ export const MOVES: ShardFeature<"moves"> = {
       map: (state: ShardState) => state.moves.retired,
       key: text,
       value: list(retiredCopyCodec),
+      later: { tag: 120, ...withDates, value: list(datedRetiredCodec) },
       loaded: hasRange,
     }),
     mapTable({
@@ -233,6 +246,7 @@ export const MOVES: ShardFeature<"moves"> = {
       ...byNode,
       map: (state: ShardState) => state.moves.deletions,
       value: list(deletionCodec),
+      later: { tag: 121, ...withDates, value: list(datedDeletionCodec) },
     }),
     mapTable({ tag: 66, ...byNode, map: (s: ShardState) => s.moves.checks, value: nodeCheckCodec }),
     statusTable,

@@ -2,7 +2,6 @@
  * What splits, merges and removals mean for a range's copies. The other features call these.
  */
 
-import type { Epoch } from "../../../../common/base/brands.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { type Refused, refused } from "../answers.ts";
 import type { EntryScope, ShardState } from "../state.ts";
@@ -13,10 +12,11 @@ import {
   type RangeSlot,
   sameHolder,
 } from "../types.ts";
-import { copyOf, hasOtherCopyInSync, isDeleting, unretire } from "./copies.ts";
-import { removeCopy, setCopies } from "./copy-changes.ts";
-import { hasCopiesProtocol, isLastWithData, isNeeded, usesOwnTool } from "./in-sync.ts";
+import { copyOf, hasOtherCopyInSync, unretire } from "./copies.ts";
+import { removeCopy } from "./copy-changes.ts";
+import { isLastWithData, isNeeded, usesOwnTool } from "./in-sync.ts";
 import { finish, moverSession } from "./moves.ts";
+import { salvage } from "./salvage.ts";
 import { putByNode, setList } from "./tables.ts";
 import { changeSlot } from "../ranges/slots.ts";
 
@@ -116,28 +116,6 @@ export function afterNodeRemoval(state: ShardState, scope: EntryScope, nodeId: s
     table.delete(nodeId);
   state.moves.emptyRanges.delete(nodeId);
   state.moves.newStores.delete(nodeId);
-}
-
-/**
- * After an accepted loss, retired copies are the best that is left. They are listed again, latest
- * first, with no epoch to prove. Their nodes compare positions, and step down to the best (law 38).
- */
-function salvage(state: ShardState, scope: EntryScope, slot: RangeSlot, removedId: string): void {
-  const { record } = slot;
-  const usable = (state.moves.retired.get(record.rangeId) ?? []).filter(
-    ({ nodeId }) => hasCopiesProtocol(state, nodeId) && !isDeleting(state, record, nodeId),
-  );
-  const lost = record.replicas.filter(({ inSync, nodeId }) => inSync && nodeId !== removedId);
-  const nodeIds = [...new Set([...usable.toReversed(), ...lost].map(({ nodeId }) => nodeId))];
-  const copy = { inSync: true, copyId: scope.revision, syncedEpoch: 0 as Epoch };
-  for (const marks of state.moves.marks) marks.delete(record.rangeId);
-  for (const nodeId of nodeIds) unretire(state, record, nodeId);
-  setCopies(
-    state,
-    scope,
-    slot,
-    nodeIds.map((nodeId) => ({ nodeId, ...copy })),
-  );
 }
 
 /** Called once the keyspace's ranges are gone. Its data on the nodes is left alone. */

@@ -1,19 +1,11 @@
 /**
- * The life of a move (law 25): how it starts, and every way in which it ends early. The owner's
- * reports advance it (reports.ts), and cleanup.ts finishes it.
+ * The life of a move (law 25): how it starts, and how it is aborted. The owner's reports advance it
+ * (reports.ts), every entry reviews it (review.ts), and cleanup.ts finishes it.
  */
 
-import { CANNOT_CONVERGE } from "../../../../common/base/text/convergence.ts";
 import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
-import {
-  isClosed,
-  isSuperseded,
-  keyspaceOf,
-  liveSuccessor,
-  ownerOf,
-  setSuccessor,
-} from "../ranges/ranges.ts";
+import { isClosed, isSuperseded, keyspaceOf, ownerOf, setSuccessor } from "../ranges/ranges.ts";
 import type { EntryScope, Session, ShardState } from "../state.ts";
 import type { RangeRecord, RangeSlot } from "../types.ts";
 import type { AbortMove, StartMove } from "./commands.ts";
@@ -21,7 +13,6 @@ import { copyOf, isDeleting, unretire, zoneMate } from "./copies.ts";
 import { liftFor, removeCopy, setCopies } from "./copy-changes.ts";
 import { isTooOld } from "./in-sync.ts";
 import {
-  backlogOf,
   isBeforeCutover,
   MOVE_LIMITS,
   type MoveCause,
@@ -29,7 +20,7 @@ import {
   movesOwner,
   type MoveStep,
 } from "./records.ts";
-import { isHalted, witnessesOf } from "../restore/witnesses.ts";
+import { witnessesOf } from "../restore/witnesses.ts";
 import { judgeSealedMove } from "../split/seal.ts";
 import { filterList } from "./tables.ts";
 
@@ -214,7 +205,7 @@ export function advance(state: ShardState, move: MoveRecord, step: MoveStep): vo
   state.moves.active.set(move.rangeId, { ...move, step, untilMs });
 }
 
-function timeoutAtMs({ options, startedMs }: MoveRecord): number {
+export function timeoutAtMs({ options, startedMs }: MoveRecord): number {
   return startedMs + options.timeoutMs;
 }
 
@@ -280,69 +271,6 @@ export function settle(state: ShardState, move: MoveRecord): void {
   const untilMs = state.timeMs + move.options.settleMs;
   state.moves.active.delete(move.rangeId);
   state.moves.settling.set(move.rangeId, { ...move, step: "settle", untilMs });
-}
-
-/**
- * Runs before and after the command of every entry, so no other code has to think of moves when it
- * ends a lease, a session or a hand-over.
- */
-export function reviewMoves(state: ShardState, scope: EntryScope): void {
-  if (state.moves.active.size === 0) return;
-  for (const move of state.moves.active.toValues()) {
-    const record = state.rangesById.get(move.rangeId)?.record;
-    if (record === undefined) finish(state, move, "aborted", "its keyspace was deleted");
-    else if (move.step === "cutover") reviewCutover(state, record, move);
-    else if (move.step === "handOver" && isGrantedTo(record, move)) {
-      const untilMs = state.timeMs + MOVE_LIMITS.cutoverMs;
-      state.moves.active.set(move.rangeId, { ...move, step: "cutover", untilMs });
-    } else {
-      const reason = reasonToAbort(state, record, move);
-      if (reason !== undefined) abort(state, scope, move, reason);
-    }
-  }
-}
-
-function isGrantedTo({ epoch, owner }: RangeRecord, move: MoveRecord): boolean {
-  return epoch !== move.epoch && owner?.nodeId === move.toNodeId;
-}
-
-function reviewCutover(state: ShardState, record: RangeRecord, move: MoveRecord): void {
-  const ownerId = record.owner?.nodeId;
-  if (ownerId === move.toNodeId && record.acceptedEpoch === record.epoch) settle(state, move);
-  else if (ownerId !== undefined && ownerId !== move.toNodeId) {
-    finish(state, move, "done", `${ownerId} took over before ${move.toNodeId} had accepted`);
-  } else if (move.untilMs <= state.timeMs) {
-    finish(state, move, "done", `${move.toNodeId} has not accepted the range`);
-  }
-}
-
-function reasonToAbort(
-  state: ShardState,
-  { epoch, owner, successor }: RangeRecord,
-  move: MoveRecord,
-): string | undefined {
-  const { senderId, step, toNodeId } = move;
-  if (isHalted(state, move.keyspaceId)) return "the cluster has lost state";
-  if (owner === undefined || epoch !== move.epoch) {
-    return `${senderId} restarted, or lost its lease on the range`;
-  }
-  if (!state.sessions.has(toNodeId)) return `${toNodeId} lost its session`;
-  if (isTooOld(state, move.keyspaceId, toNodeId)) return `${toNodeId} runs a release before 0.3.0`;
-  if (step === "handOver") {
-    if (successor?.nodeId !== toNodeId) return "the hand-over was withdrawn or rejected";
-    if (liveSuccessor(state, successor) === undefined) return `${toNodeId} restarted`;
-  } else if (successor !== undefined) return `the range is being granted to ${successor.nodeId}`;
-  if (move.untilMs > state.timeMs) return undefined;
-  if (timeoutAtMs(move) <= state.timeMs) return `it reached its timeout in step ${step}`;
-  const seconds = MOVE_LIMITS.stallMs / 1_000;
-  const backlog = backlogOf(move.progress);
-  if (step !== "catchUp" || backlog <= (move.lowestBacklogBytes ?? 0)) {
-    return `step ${step} made no progress for ${seconds}s`;
-  }
-  return (
-    `${CANNOT_CONVERGE}: changes arrive faster than ${toNodeId} applies them, and the backlog ` +
-    `grew to ${backlog} bytes in ${seconds}s; reduce the writes or split the range`
-  );
 }
 
 /** Infinity: no move has a deadline. */

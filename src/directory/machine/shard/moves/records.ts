@@ -142,27 +142,6 @@ export interface Mover extends MoverStatus {
   readonly zone: string;
 }
 
-/** Data that is no longer one of a range's copies, and that its node must keep for now. */
-export interface RetiredCopy {
-  readonly nodeId: string;
-  readonly epoch: Epoch;
-  readonly keepUntilMs: number;
-}
-
-/** An order to delete. It names a span, so later splits and merges do not affect it. */
-export interface Deletion extends Span {
-  readonly deletionId: Revision;
-  readonly rangeId: string;
-  readonly keyspaceId: number;
-  readonly retiredEpoch: Epoch;
-}
-
-/** An order to delete all that a node has of a deleted keyspace, within this shard's span. */
-export interface Purge extends Deletion {
-  readonly keyspace: string;
-  readonly epochFloor: Epoch;
-}
-
 /** A keyspace's minimum of in-sync copies, and the shard's revision that set it. */
 export interface Minimum {
   readonly count: number;
@@ -309,28 +288,6 @@ export const moverCodec: Codec<Mover> = struct<Omit<Mover, keyof MoverStatus>>({
   dataUuid: text,
   address: text,
   zone: text,
-});
-
-export const retiredCopyCodec: Codec<RetiredCopy> = struct<RetiredCopy>({
-  nodeId: text,
-  epoch,
-  keepUntilMs: uint,
-});
-
-const deletion = {
-  deletionId: revision,
-  rangeId: text,
-  keyspaceId: uint,
-  ...span,
-  retiredEpoch: epoch,
-};
-
-export const deletionCodec: Codec<Deletion> = struct<Deletion>(deletion);
-
-export const purgeCodec: Codec<Purge> = struct<Purge>({
-  ...deletion,
-  keyspace: text,
-  epochFloor: epoch,
 });
 
 export const findingCodec: Codec<Finding> = struct<Finding>({

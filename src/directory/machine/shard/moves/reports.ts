@@ -154,10 +154,11 @@ function abortIfSameZone(
 /** One change adds the new copy and removes the old, so the zone rule holds at every revision. */
 function swapCopies(state: ShardState, scope: EntryScope, slot: RangeSlot, move: MoveRecord): void {
   const { fromNodeId, options, toNodeId } = move;
-  const isListed = fromNodeId !== undefined && copyOf(slot.record, fromNodeId) !== undefined;
-  const replicas = slot.record.replicas
+  const { record } = slot;
+  const isListed = fromNodeId !== undefined && copyOf(record, fromNodeId) !== undefined;
+  const replicas = record.replicas
     .filter(({ nodeId }) => nodeId !== fromNodeId)
     .map((copy) => (copy.nodeId === toNodeId ? { ...copy, inSync: true } : copy));
   setCopies(state, scope, slot, replicas, move);
-  if (isListed) retire(state, slot.record, fromNodeId, options.settleMs);
+  if (isListed) retire(state, record, fromNodeId, options.settleMs);
 }

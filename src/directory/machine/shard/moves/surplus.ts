@@ -54,7 +54,7 @@ function dropCopies(state: ShardState, scope: EntryScope, { copies }: DropCopies
     if (!isReplica || !isAtRest(state, record) || isNeeded(state, record, nodeId)) continue;
     const others = record.replicas.filter((copy) => copy.nodeId !== nodeId);
     setCopies(state, scope, slot, others);
-    retire(state, slot.record, nodeId, DEFAULT_MOVE_OPTIONS.settleMs);
+    retire(state, record, nodeId, DEFAULT_MOVE_OPTIONS.settleMs);
   }
   return { kind: "done" };
 }

@@ -9,17 +9,8 @@ import {
   stringMap,
 } from "../../../../common/base/collections/ordered-map.ts";
 import type { Owner, RangeRecord } from "../types.ts";
-import type {
-  DataCheck,
-  Deletion,
-  Minimum,
-  Mover,
-  MoveRecord,
-  NodeCheck,
-  Purge,
-  RetiredCopy,
-  Stall,
-} from "./records.ts";
+import type { Deletion, Purge, RetiredCopy } from "./old-copies.ts";
+import type { DataCheck, Minimum, Mover, MoveRecord, NodeCheck, Stall } from "./records.ts";
 
 export class MoveTables {
   /** By range id: moves up to their cutover. Every entry reviews them, so they are limited. */

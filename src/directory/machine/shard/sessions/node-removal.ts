@@ -39,7 +39,7 @@ declare module "../commands.ts" {
  */
 export interface FenceNode extends Owner, Holder {
   readonly kind: "fenceNode";
-  /** Ranges whose local data only this node has start empty on another. */
+  /** Ranges whose local data only this node has fall back on an old copy, or start empty. */
   readonly acceptsDataLoss: boolean;
 }
 
@@ -122,7 +122,7 @@ function giveUpData(state: ShardState, scope: EntryScope, ranges: RangeSet): voi
  * The ranges of keyspaces with local data whose only copy is on this node, which has no session.
  * One that another node has been granted counts until that node accepts it. No set is empty.
  */
-function rangesWaitingFor(state: ShardState, node: Holder): readonly RangeSet[] {
+export function rangesWaitingFor(state: ShardState, node: Holder): readonly RangeSet[] {
   const isWaiting = (slot: RangeSlot): boolean => {
     const { status } = slot;
     const mayHaveLost = state.moves.lost.size > 0 && hasOtherCopyInSync(status, node.nodeId);

@@ -4,7 +4,7 @@
 
 import { assert, defined } from "../../../../common/base/assert.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { COPIES_VERSION, DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { addOverlap } from "../grants/overlaps.ts";
 import { endDue } from "../leases/due.ts";
@@ -90,6 +90,8 @@ export function openSpan(
 
 function adoptItem(state: ShardState, manifest: Manifest, item: CarriedItem): void {
   const { deletions, movers, retired } = state.moves;
+  if (item.kind === "datedRetired" || item.kind === "datedDeletion")
+    state.version = Math.max(state.version, DURABILITY_VERSION);
   switch (item.kind) {
     case "incarnation": {
       // A node numbers its renewals in each group from the start.
@@ -113,6 +115,7 @@ function adoptItem(state: ShardState, manifest: Manifest, item: CarriedItem): vo
       movers.set(item.nodeId, item.mover);
       break;
     case "retired":
+    case "datedRetired":
       retired.set(
         item.rangeId,
         item.copies.map((copy) => ({
@@ -122,6 +125,7 @@ function adoptItem(state: ShardState, manifest: Manifest, item: CarriedItem): vo
       );
       break;
     case "deletion":
+    case "datedDeletion":
       deletions.set(item.nodeId, [...(deletions.get(item.nodeId) ?? []), item.deletion]);
       break;
     case "restorePoint":

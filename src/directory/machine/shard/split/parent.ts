@@ -8,6 +8,7 @@ import type { GroupId } from "../../../../common/base/brands.ts";
 import type { OrderedMap } from "../../../../common/base/collections/ordered-map.ts";
 import { spansOverlap } from "../../../../common/base/span.ts";
 import { refused, type ShardResult } from "../answers.ts";
+import { isDated } from "../moves/old-copies.ts";
 import { removeRanges } from "../ranges/by-node.ts";
 import { gateOf } from "../restore/gate.ts";
 import { BASE_KEYSPACE_ID, type EntryScope, type Keyspace, type ShardState } from "../state.ts";
@@ -100,7 +101,8 @@ function* nodeItems(state: ShardState, span: SplitSpan): Generator<CarriedItem> 
   for (const [nodeId, deletions] of state.moves.deletions.entries()) {
     for (const deletion of deletions) {
       const isInSpan = deletion.keyspaceId === span.keyspaceId && spansOverlap(deletion, span);
-      if (isInSpan) yield { kind: "deletion", nodeId, deletion };
+      const kind = isDated(deletion) ? "datedDeletion" : "deletion";
+      if (isInSpan) yield { kind, nodeId, deletion };
     }
   }
   const { foreignEpochs, point } = gateOf(state);
@@ -122,7 +124,7 @@ function* takeRangeItems(state: ShardState, span: SplitSpan): Generator<CarriedI
   for (const [rangeId, one] of take(state.overlaps)) yield { kind: "overlap", rangeId, ...one };
   for (const [rangeId, one] of take(state.untrusted)) yield { kind: "untrusted", rangeId, ...one };
   for (const [rangeId, copies] of take(state.moves.retired))
-    yield { kind: "retired", rangeId, copies };
+    yield { kind: copies.some(isDated) ? "datedRetired" : "retired", rangeId, copies };
   for (const [rangeId, stalls] of take(state.moves.stalls))
     yield { kind: "stalls", rangeId, stalls };
   for (const [rangeId, members] of take(state.moves.lost)) yield { kind: "lost", rangeId, members };

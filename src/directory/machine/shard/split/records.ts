@@ -21,19 +21,23 @@ import type { Span } from "../../../../common/base/span.ts";
 import { type AddressChange, addressChangeCodec } from "../../common/address-change.ts";
 import type { Deadline, Grace } from "../leases/grace.ts";
 import {
-  type Deletion,
-  deletionCodec,
   type Minimum,
   minimumCodec,
   type Mover,
   moverCodec,
   type MoverStatus,
   moverStatusCodec,
-  type RetiredCopy,
-  retiredCopyCodec,
   type Stall,
   stallsCodec,
 } from "../moves/records.ts";
+import {
+  datedDeletionCodec,
+  datedRetiredCodec,
+  type Deletion,
+  deletionCodec,
+  type RetiredCopy,
+  retiredCopyCodec,
+} from "../moves/old-copies.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
 import type { RangeMap } from "../ranges/store/range-map.ts";
 import { rangeRecordCodec } from "../ranges/record-codec.ts";
@@ -136,7 +140,9 @@ export type CarriedItem = Readonly<
   | { kind: "untrusted"; rangeId: string; epoch: Epoch; nodeId: string }
   | { kind: "mover"; nodeId: string; mover: Mover }
   | { kind: "retired"; rangeId: string; copies: readonly RetiredCopy[] }
+  | { kind: "datedRetired"; rangeId: string; copies: readonly RetiredCopy[] }
   | { kind: "deletion"; nodeId: string; deletion: Deletion }
+  | { kind: "datedDeletion"; nodeId: string; deletion: Deletion }
   | { kind: "restorePoint"; fromRevision: Revision; lastKeyspaceId: number }
   | { kind: "claims"; carried: CarriedClaims }
   | { kind: "foreignEpoch"; nodeId: string; epoch: Epoch }
@@ -223,6 +229,8 @@ export const carriedItemCodec: Codec<CarriedItem> = union<CarriedItem>({
   mover: [7, struct({ nodeId: text, mover: moverCodec })],
   retired: [8, struct({ rangeId: text, copies: list(retiredCopyCodec) })],
   deletion: [9, struct({ nodeId: text, deletion: deletionCodec })],
+  datedRetired: [120, struct({ rangeId: text, copies: list(datedRetiredCodec) })],
+  datedDeletion: [121, struct({ nodeId: text, deletion: datedDeletionCodec })],
   restorePoint: [10, struct({ fromRevision: revisionCodec, lastKeyspaceId: uint })],
   claims: [83, struct({ carried: carriedClaimsCodec })],
   foreignEpoch: [20, struct({ nodeId: text, epoch: epochCodec })],

@@ -14,6 +14,7 @@ import { readBarrier } from "../../calls/read-barrier.ts";
 import { requireVersion } from "../../calls/versions.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Answered } from "../../peers/methods.ts";
+import { storePositionFor } from "../moves/store-positions.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { ownLineage } from "./founding.ts";
 import { identityOf } from "./generation-id.ts";
@@ -31,6 +32,7 @@ export const checkLineage: Handler<"checkLineage"> = async (groups, given, conte
     lineage: groups.rootState.lineage,
     ...identityOf(groups.rootState),
     isAdmitted,
+    ...storePositionFor(groups.rootState, request),
   });
   const { epochs, lineage } = request;
   const isPlain =

@@ -36,6 +36,7 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const { nowMs, observations } = read.value;
   if (read.value.shard.sessions.get(nodeId)?.incarnation === incarnation) {
     observations.rooms.note(owner, roomOf(read.value.shard, request), nowMs);
+    observations.awaitedCopies.note(owner, request.awaitedCopies, nowMs);
   }
   const store = storeNewsOf(read.value, request);
   // The store comes first, so that the planner never sees the mover without it.

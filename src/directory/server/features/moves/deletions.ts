@@ -4,7 +4,8 @@
 
 import { COPIES_PROTOCOL } from "../../../../common/base/cluster-version.ts";
 import { spanIntersection, spansOverlap } from "../../../../common/base/span.ts";
-import { type Deletion, MOVE_LIMITS, type Purge } from "../../../machine/shard/moves/records.ts";
+import type { Deletion, Purge } from "../../../machine/shard/moves/old-copies.ts";
+import { MOVE_LIMITS } from "../../../machine/shard/moves/records.ts";
 import { witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";

@@ -12,6 +12,7 @@ import {
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { fitsRegistry } from "../../../machine/root/nodes.ts";
 import type { RegisterNode } from "../../../machine/root/registry/register-node.ts";
+import { storePositionsOf } from "../../../machine/root/registry/store-positions.ts";
 import { rebindingsOf } from "../../../machine/root/rebinding.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -200,6 +201,12 @@ export async function readRegistration(
     }
     const message = `storage node ${owner.nodeId} is not registered as this incarnation; register`;
     return failed(refusal("NOT_FOUND", message, { metadata, field: "owner.incarnation" }));
+  }
+  if (storePositionsOf(groups.rootState).get(node.nodeId)?.outrun === owner.incarnation) {
+    const message =
+      `an earlier process of storage node ${owner.nodeId} has stored writes since this one ` +
+      "started, so this one runs on an older copy of its disk; keep the other one";
+    return failed(refusal("STALE_INCARNATION", message, { metadata, field: "owner.incarnation" }));
   }
   if (node.incarnation === owner.incarnation) {
     if (!rebindingsOf(groups.rootState).has(node.nodeId))

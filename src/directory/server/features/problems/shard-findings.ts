@@ -15,6 +15,7 @@ import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { strayFindings } from "../lineage/strays.ts";
 import { witnessFindings } from "../lineage/witnesses.ts";
 import { loadsOf } from "../load/shard-loads.ts";
+import { awaitedCopyFindings } from "./awaited-copies.ts";
 import { crashFindings } from "./crash-findings.ts";
 import { keyRuleFindings } from "./key-rules.ts";
 import {
@@ -76,6 +77,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
         ...witnessFindings(source.shard),
         ...strayFindings(shard, source.nowMs),
         ...rangeFindings(source, cluster),
+        ...awaitedCopyFindings(source),
         ...keyRuleFindings(source, shard),
         ...misplacedFindings(source),
         ...lateFleetFindings(source),

@@ -10,6 +10,8 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
+import { refusePassedCopy } from "../moves/losses.ts";
+import { sourceOf } from "../moves/reading.ts";
 import { refuseForeignStore } from "../moves/stores.ts";
 import type { Handler } from "../serving.ts";
 import { refuseWithoutData } from "./placement.ts";
@@ -44,7 +46,9 @@ export const grant: Handler<"grant"> = async (groups, request, context) => {
   }
   if (request.reOnboard) {
     const foreign =
-      (await readBarrier(access, context)) ?? refuseForeignStore(found.value.state, items);
+      (await readBarrier(access, context)) ??
+      refuseForeignStore(found.value.state, items) ??
+      refusePassedCopy(sourceOf(groups, group), items);
     if (foreign !== undefined) return failed(foreign);
   }
   const command = grantCommand(request);

@@ -1,0 +1,173 @@
+// Law 57: an accepted loss takes the newest complete copy that any node has.
+import { expect, test } from "vitest";
+import { RecordedStore } from "../mover/world.ts";
+import { there } from "../there.ts";
+import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
+
+const TWO_RANGES = { keyspace: { partitions: 2 } };
+const values = async (site) => new Set(await site.readAll());
+const movesOf = async (site) => (await site.call((client) => client.moves.listMoves({}))).moves;
+
+/** Node b has taken a range from a, and has died this long afterwards. */
+async function heirDead(afterMs = 8_000, options = {}) {
+  const site = await Site.filled("a", { ...TWO_RANGES, ...options });
+  site.start("b");
+  await site.until(async () => site.served("b") > 0, 120_000);
+  await site.pass(afterMs);
+  await site.kill("b");
+  site.stores.set("b", new RecordedStore());
+  return site;
+}
+
+test.each([
+  ["is only retired", 1_000],
+  ["has been ordered to be deleted", 8_500],
+])("node remove falls back on the source's copy, which %s", async (_, afterMs) => {
+  const site = await heirDead(afterMs);
+  await site.pass(40_000);
+  const { exitCode, stdout } = await site.cli("node remove b --accept-data-loss --yes");
+  expect(exitCode).toBe(0);
+  expect(stdout).toMatch(
+    /Falling back in 1 range \(\S+\): the copy on a, which may lack the writes of the last 4\d(\.\d)?s\./,
+  );
+  await site.untilRead("first");
+  await site.pass(120_000);
+  expect(await values(site)).toEqual(new Set(["first"]));
+  expect((await site.verdict()).kinds).toEqual([]);
+});
+
+test.each([1_000, 8_500])("node re-onboard does so too, %i ms after the move", async (afterMs) => {
+  const site = await heirDead(afterMs);
+  site.start("b");
+  await site.pass(40_000);
+  expect((await site.cli("node re-onboard b")).stderr).toMatch(/fall back in 1 range .* copy on a/);
+  const { stdout } = await site.cli("node re-onboard b --yes -o json");
+  expect(JSON.parse(stdout).fallbacks).toMatchObject([{ nodeId: "a", rangeCount: "1" }]);
+  await site.untilRead("first");
+  await site.pass(300_000);
+  expect(await values(site)).toEqual(new Set(["first"]));
+  expect((await site.verdict()).kinds).toEqual([]);
+});
+
+test("the source itself can be re-onboarded while its deletion is ordered", async () => {
+  const site = await heirDead(8_500);
+  await site.pass(40_000);
+  const { ranges } = await site.call((one) => one.directory.listRanges({ keyspace: "kv" }));
+  const { rangeId } = there(ranges.find((one) => !one.descriptor.owner)).descriptor;
+  expect((await site.cli(`node re-onboard a --range ${rangeId} --yes`)).exitCode).toBe(0);
+  await site.untilRead("first");
+});
+
+test("a range waits for a source that is down", async () => {
+  const site = await heirDead();
+  await site.kill("a");
+  site.start("c");
+  await site.pass(40_000);
+  const removed = await site.cli("node remove b --accept-data-loss --yes");
+  expect(removed.stdout).toMatch(/the copy on a, .*, once you start a\./);
+  await site.pass(120_000);
+  expect(await values(site)).toEqual(new Set([UNSERVED]));
+  site.start("a");
+  await site.untilRead("first");
+});
+
+test("a source that returns without its copy needs the operator's word again", async () => {
+  const site = await heirDead();
+  await site.kill("a");
+  await site.pass(40_000);
+  await site.cli("node remove b --accept-data-loss --yes");
+  site.stores.set("a", new RecordedStore());
+  site.start("a");
+  await site.pass(60_000);
+  expect(await values(site)).toEqual(new Set([UNSERVED]));
+  await site.cli("node re-onboard a --yes");
+  await site.untilRead(NOT_FOUND);
+});
+
+test("re-onboarding is refused while the node with the newest copy is down", async () => {
+  const site = await heirDead();
+  await site.kill("a");
+  site.start("b");
+  await site.pass(40_000);
+  const refused = await site.cli("node re-onboard b --yes");
+  expect(refused.exitCode).not.toBe(0);
+  expect(refused.stderr).toMatch(
+    /a has a complete copy of range \S+ from \S+ ago; start that node/,
+  );
+  const removed = await site.cli("node remove a --accept-data-loss --yes");
+  expect(removed.stdout).toMatch(/Starting empty in 1 range .*: no other node has a complete copy/);
+  await site.cli("node re-onboard b --yes");
+  await site.untilRead(NOT_FOUND);
+});
+
+test("an emptied member is not re-onboarded past an in-sync copy that is only down", async () => {
+  const site = await Site.filled("ab", { keyspace: { partitions: 2, replicas: 2, minInSync: 2 } });
+  await site.kill();
+  site.stores.set("a", new RecordedStore());
+  site.start("a");
+  await site.pass(60_000);
+  expect((await site.cli("node re-onboard a --yes")).stderr).toMatch(
+    /b has a complete copy of range/,
+  );
+  site.start("b");
+  await site.untilRead("first");
+});
+
+test("an older image of the new owner wins over the still older copy of the source", async () => {
+  const site = await Site.filled("a", TWO_RANGES);
+  site.start("b");
+  await site.until(async () => site.served("b") > 0, 120_000);
+  await site.writeAll("second");
+  const image = there(site.stores.get("b")).image();
+  await site.kill("a");
+  await site.pass(7_000);
+  await site.tryWrites("third");
+  await site.pass(7_000);
+  await site.kill("b");
+  site.stores.set("b", image);
+  site.start("b");
+  await site.pass(20_000);
+  site.start("a");
+  await site.pass(30_000);
+  expect((await site.cli("node re-onboard b --yes")).stdout).toMatch(/Unless its own is newer/);
+  await site.untilRead("second");
+});
+
+/** Node b stores no epoch, so it receives a range and never accepts it. */
+async function receiverHangs(options = {}) {
+  const site = await Site.filled("a", { ...TWO_RANGES, ...options });
+  const open = site.directories.open.bind(site.directories);
+  const hung = Promise.withResolvers();
+  site.directories.open = async (dir) =>
+    Object.assign(await open(dir), dir === "b" && { remember: () => hung.promise });
+  site.start("b");
+  await site.until(async () => (await movesOf(site))[0]?.step === "cutover", 120_000);
+  return { site, hung };
+}
+
+test.each(["dies", "hangs"])(
+  "a receiver that %s before it accepts gives the range back",
+  async (how) => {
+    const { site, hung } = await receiverHangs();
+    if (how === "dies") {
+      const killed = site.kill("b");
+      hung.resolve();
+      await killed;
+    }
+    await site.untilRead("first", how === "dies" ? 15_000 : 45_000);
+    expect((await movesOf(site))[0]).toMatchObject({
+      step: "aborted",
+      reason: "b never accepted the range, so it went back",
+    });
+    await site.writeAll("second");
+  },
+);
+
+test("a receiver that accepts at the last moment keeps the range", async () => {
+  const { site, hung } = await receiverHangs();
+  await site.pass(31_000);
+  hung.resolve();
+  await site.pass(30_000);
+  expect((await movesOf(site))[0]).toMatchObject({ step: "done", reason: "" });
+  expect([site.served("b"), await values(site)]).toEqual([1, new Set(["first"])]);
+});
