@@ -1,4 +1,4 @@
-// A fence that the real release 0.4.0 or 0.5.0 has installed and filled, and goes on using. Its
+// A fence that the real release 0.4.0, 0.5.0 or 0.6.0 has installed and filled, and goes on using. Its
 // results expire by the wall clock, so the release writes them anew for each test.
 import { beforeEach, describe, expect, test } from "vitest";
 import * as today from "../../src/library/postgres/index.ts";
@@ -22,6 +22,7 @@ import { processWarnings } from "../warnings.ts";
 
 const v4 = moduleOf<typeof today>(await releasedBuild("0.4.0"), "postgres/index.js");
 const v5 = moduleOf<typeof today>(await releasedBuild("0.5.0"), "postgres/index.js");
+const v6 = moduleOf<typeof today>(await releasedBuild("0.6.0"), "postgres/index.js");
 const OWNER = range("-", 5, { clusterId: "a" });
 const PAY = operation({ ...OWNER, route: "POST /pay?try=1", caller: "outside:ann" });
 const REFUND = { ...PAY, route: "POST /refund" };
@@ -30,6 +31,7 @@ const SCOPE = { scope: "charge" };
 describe.each([
   { release: "0.4.0", released: v4, schema: 2 },
   { release: "0.5.0", released: v5, schema: 3 },
+  { release: "0.6.0", released: v6, schema: 3 },
 ])("with the rows of $release", ({ released, schema }) => {
   async function filled() {
     const old = released.postgresFence(newPool());

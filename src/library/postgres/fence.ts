@@ -88,7 +88,7 @@ export function postgresFence<Client extends PostgresClient>(
         ? (client) => RunningHandler.step(name, () => work(client))
         : work;
       try {
-        return await withRetries(pool, installation, (schema) =>
+        return await withRetries(pool, installation, context, (schema) =>
           withConnection(pool, (client) => runTransaction(client, schema, plan, step)),
         );
       } catch (error) {
@@ -102,12 +102,14 @@ export function postgresFence<Client extends PostgresClient>(
 async function withRetries<T>(
   pool: PostgresPool,
   installation: Installation,
+  { fenceToken }: FencedContext,
   attempt: (schema: InstalledSchema) => Promise<T>,
 ): Promise<T> {
   // Every pooled connection may lead to a standby, and each attempt discards one of them.
   let repairsLeft = pool.totalCount + REPAIRS_MAX;
   for (let conflicts = 0; ;) {
     try {
+      await installation.admit(fenceToken);
       return await attempt(await installation.ensure());
     } catch (error) {
       if (error instanceof SetupError) {

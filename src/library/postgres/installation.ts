@@ -3,8 +3,11 @@
  * It only saves round trips. Each transaction is checked in the database, which corrects it.
  */
 
+import { isTrialCluster } from "../../common/base/trial-cluster.ts";
+import type { FenceToken } from "../fence/guard/admission.ts";
 import { type PostgresPool, queryAll, withConnection } from "./connection.ts";
 import { throwSetupError } from "./failures.ts";
+import { trialCheck } from "./sql/restores.ts";
 import { INSTALLED_VERSION, installSql, SCHEMA_VERSION } from "./sql/schema.ts";
 
 const MIGRATION_RETRY_MS = 60_000;
@@ -16,11 +19,13 @@ const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeo
 ${installSql("library")}
 SELECT current_setting('cadastre.obstacle', true) AS obstacle, ${INSTALLED_VERSION} AS installed;
 COMMIT`;
-const LACKS_OF_VERSION_1 =
+/** What each earlier version lacks, beginning with version 1. */
+const LACKS = [
   "it does not tell clusters apart, does not know when its results begin, and checks no route, " +
-  "caller or age for other languages";
-const LACKS_OF_VERSION_2 =
-  "a scope does not replace the route for other languages and release 0.4.0";
+    "caller or age for other languages",
+  "a scope does not replace the route for other languages and release 0.4.0",
+  "it does not tell two restores apart, and lets in a trial of other languages and release 0.6.0",
+];
 
 export interface InstalledSchema {
   readonly version: number;
@@ -46,6 +51,14 @@ export class Installation {
     }));
   }
 
+  /** Refuses a trial in a real cluster's database, which it must not even migrate. */
+  async admit({ clusterId = "", keyspace }: FenceToken): Promise<void> {
+    if (!isTrialCluster(clusterId)) return;
+    await withConnection(this.#pool, (client) =>
+      client.query(trialCheck(keyspace, clusterId)).catch(throwSetupError),
+    );
+  }
+
   forget(): void {
     this.#schema = undefined;
     this.#retryAtMs = Infinity;
@@ -59,7 +72,7 @@ export class Installation {
     const isOld = version < SCHEMA_VERSION;
     if (isOld) this.#retryAtMs = performance.now() + MIGRATION_RETRY_MS;
     if (isOld && !this.#hasWarned) {
-      const lacks = version === 1 ? LACKS_OF_VERSION_1 : LACKS_OF_VERSION_2;
+      const lacks = LACKS[version - 1];
       process.emitWarning(
         `the PostgreSQL schema cadastre was not migrated (${String(obstacle)}), so ${lacks}; ` +
           "run FENCE_SQL as the schema's owner",

@@ -144,12 +144,13 @@ function bodyOf(
 }
 
 function tokenHeaders({ fenceToken }: FencedContext): Record<string, unknown> {
-  const { clusterId, epoch, epochFloor, keyspace, span } = fenceToken;
+  const { clusterId, epoch, epochFloor, generationId, keyspace, span } = fenceToken;
   return {
     "cadastre-cluster": clusterId,
     "cadastre-keyspace": keyspace,
     "cadastre-span": `${bytesToHex(span.startKey)}-${bytesToHex(span.endKey ?? EMPTY_BYTES)}`,
     "cadastre-epoch": epoch,
     "cadastre-epoch-floor": epochFloor,
+    "cadastre-generation-id": generationId,
   };
 }

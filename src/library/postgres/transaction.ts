@@ -128,7 +128,8 @@ function enterSql(plan: Plan, version: number): string {
 /** The cast fails if the schema was dropped, and an earlier release has installed its own. */
 function versionCheck(version: number): string {
   if (version === 1) return "";
-  return version === 2 ? ", 'cadastre.installation'::regclass" : ", 'cadastre.version_3'::regproc";
+  if (version === 2) return ", 'cadastre.installation'::regclass";
+  return `, 'cadastre.version_${version}'::regproc`;
 }
 
 /** A repeat grows older while it waits for a connection, or for an earlier owner. */

@@ -7,6 +7,14 @@
  */
 
 import { SWEEP, SWEEP_CHANCE } from "./operations.ts";
+import {
+  GENERATION_VARIABLES,
+  IS_TRIAL,
+  KNOWN_ID,
+  RECORD_ID,
+  REFUSE_OTHER_RESTORE,
+  refuseTrial,
+} from "./restores.ts";
 
 /** How long after the grace a successor waits for a transaction that it cannot terminate. */
 export const EVICTION_MS = 15_000;
@@ -115,6 +123,8 @@ const REFUSE_STRANGER = `
     END IF;
   END IF;`;
 
+const REFUSE_TRIAL = `IF ${IS_TRIAL} THEN${refuseTrial("mine.keyspace", "my_cluster")} END IF;`;
+
 const RAISE_EPOCH = `
 -- Commits by itself, so the mark outlives a rollback, and a frozen caller holds no lock.
 CREATE OR REPLACE PROCEDURE cadastre.raise_epoch(headers jsonb, grace_ms integer = 1000)
@@ -125,10 +135,11 @@ DECLARE
   keyspace_lock bigint := cadastre.lock_of(sha256(convert_to(mine.keyspace, 'UTF8')));
   my_cluster text := nullif(cadastre.header(headers, 'cluster', '^[A-Za-z0-9_.-]*$', ''), '');
   my_generation integer := mine.epoch >> 44;
-  bound cadastre.bindings;
+  bound cadastre.bindings;${GENERATION_VARIABLES}
 BEGIN
   COMMIT;
   SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+  ${REFUSE_TRIAL}
   IF random() < ${SWEEP_CHANCE} THEN
     ${SWEEP}
     COMMIT AND CHAIN;
@@ -137,9 +148,11 @@ BEGIN
     my_cluster IS NULL OR EXISTS (
       SELECT FROM cadastre.bindings
       WHERE keyspace = mine.keyspace AND cluster = my_cluster AND generation >= my_generation)
-  ) THEN RETURN; END IF;
+  ) AND (my_id IS NULL OR my_id = ${KNOWN_ID}) THEN RETURN; END IF;
 
   PERFORM pg_advisory_xact_lock(keyspace_lock);
+  ${REFUSE_TRIAL}
+  ${REFUSE_OTHER_RESTORE}
   ${REFUSE_STRANGER}
   IF EXISTS (
     SELECT FROM cadastre.marks
@@ -158,6 +171,7 @@ BEGIN
       is_rebound = bound.is_rebound AND bound.cluster = my_cluster,
       superseded = array_remove(bound.superseded || bound.cluster, my_cluster);
   END IF;
+  ${RECORD_ID}
   INSERT INTO cadastre.marks SELECT (mine).* ON CONFLICT DO NOTHING;
   IF FOUND THEN
     -- The new row versions tell cadastre.enter that an older snapshot lacks this mark.
@@ -192,7 +206,8 @@ DECLARE
   point bytea;
   highest bigint;
   my_cluster text := nullif(headers ->> 'cadastre-cluster', '');
-  bound cadastre.bindings;
+  bound cadastre.bindings;${GENERATION_VARIABLES}
+  known_id text;
 BEGIN
   IF pg_is_in_recovery() THEN
     RAISE read_only_sql_transaction USING
@@ -226,6 +241,12 @@ BEGIN
     IF bound.cluster <> my_cluster AND bound.generation >= mine.epoch >> 44 THEN
       highest := NULL;
     END IF;
+  END IF;
+  IF my_id IS NOT NULL THEN
+    known_id := ${KNOWN_ID};
+    mine.is_ready := mine.is_ready AND known_id = my_id;
+    -- Nor do the epochs of another restore.
+    IF known_id <> my_id THEN highest := NULL; END IF;
   END IF;
   IF highest > mine.epoch THEN
     RAISE SQLSTATE 'YC001' USING MESSAGE = format(
@@ -265,6 +286,7 @@ BEGIN
   PERFORM pg_advisory_xact_lock(cadastre.lock_of(sha256(convert_to(keyspace_name, 'UTF8'))));
   DELETE FROM cadastre.marks WHERE keyspace = keyspace_name AND id = (cadastre.mark_of(barrier)).id;
   IF NOT FOUND THEN RETURN; END IF;
+  DELETE FROM cadastre.bindings WHERE starts_with(keyspace, keyspace_name || '/');
   -- Without any mark, the keyspace would be free for a third cluster.
   lowest := cadastre.mark_of(barrier || '{"cadastre-epoch": 0}');
   INSERT INTO cadastre.marks SELECT (lowest).* ON CONFLICT DO NOTHING;

@@ -62,8 +62,11 @@ ALTER TABLE cadastre.operations ADD COLUMN origin text;`;
 const VERSION_3 = `
 CREATE FUNCTION cadastre.version_3() RETURNS void LANGUAGE sql AS '';`;
 
+const VERSION_4 = `
+CREATE FUNCTION cadastre.version_4() RETURNS void LANGUAGE sql AS '';`;
+
 /** A change to a routine needs a new entry too, which creates a function such as `version_3`. */
-const MIGRATIONS = [VERSION_1, VERSION_2, VERSION_3];
+const MIGRATIONS = [VERSION_1, VERSION_2, VERSION_3, VERSION_4];
 export const SCHEMA_VERSION: number = MIGRATIONS.length;
 
 const SHARE_GRANTS = `
