@@ -57,7 +57,7 @@ test.each(["was drained", "never had data"])(
     expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
     expect((await site.verdict()).problems[0]?.remedy).toContain("if you have forgotten one");
     await site.kill();
-    await site.rebuild(["a", "b"]);
+    await site.rebuild(["a", "b"], { generation: 2 });
     for (const id of "ab") site.start(id);
     await site.untilRead("first");
   },
@@ -130,7 +130,7 @@ test.each([
   expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
   expect(site.said.join()).toContain("`--kind hash --hash-function xxh64 --data local`");
   await site.kill();
-  await site.rebuild(["a", "b"]);
+  await site.rebuild(["a", "b"], { generation: 2 });
   for (const id of "ab") site.start(id);
   await site.untilRead("first");
 });

@@ -80,7 +80,8 @@ export function misfitOf(was: Layout | undefined, is: Kind | undefined): string 
   return (
     `this node stored keyspace ${was.keyspace} with \`${flags} --data local\`, but it was ` +
     "created again with other settings, so its keys would not be found; repeat the rebuild or " +
-    "restore, and create it like that; only to give that data up, delete the keyspace"
+    "restore with the next --generation, and create it like that; only to give that data up, " +
+    "delete the keyspace"
   );
 }
 

@@ -55,8 +55,9 @@ export async function refuseOtherRestore(
   } else if (!isOther()) return undefined;
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined || !isOther()) return unread;
-  // No epoch has the index 0, so this one stands for the generation as a whole.
-  const foreignEpoch = (generation * REVISION_INDEX_LIMIT) as Epoch;
+  // No epoch has the index 0, so this one stands for the node's last generation as a whole.
+  const last = Math.max(...generations.map((one) => one.generation));
+  const foreignEpoch = (last * REVISION_INDEX_LIMIT) as Epoch;
   const shard = groups.shards.get(group);
   if (shard !== undefined && !gateOf(shard.state).foreignEpochs.has(nodeId)) {
     const report = { nodeId, dataUuid: "", marks: [], foreignEpoch, isLast: false };

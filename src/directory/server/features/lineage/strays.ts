@@ -134,7 +134,8 @@ export function strayFindings(shard: ShardGroup, nowMs: number): Finding[] {
         : `its local data has the lineage ${lineage}, so it takes no part here`,
     remedy: gateOf(shard.state).awaited.has(nodeId)
       ? "this cluster waits for it, but has another lineage; repeat the restore or rebuild with " +
-        "the right backup, and without any node that has joined an empty cluster meanwhile"
+        "the next --generation and the right backup, and without any node that has joined an " +
+        "empty cluster meanwhile"
       : "if the servers started without their data, mount their volumes or restore a backup, or " +
         `if all of those are lost, run \`${rebuild}\`; otherwise correct the node's endpoints`,
   }));
