@@ -11,6 +11,7 @@ import { defined } from "../../common/base/assert.ts";
 import { codeOf } from "../../common/disk/errors.ts";
 import { openFile } from "../../common/disk/open-file.ts";
 import { syncPath } from "../../common/disk/paths.ts";
+import { whyNotReplaceable } from "../../common/disk/replaceable.ts";
 import { BackupError } from "./errors.ts";
 import { type BackupHeader, decodeBackup, type Pieces } from "./format.ts";
 
@@ -34,33 +35,54 @@ export async function saveBackup(
   pieces: Pieces,
   onProgress: (bytes: number) => void = () => {},
 ): Promise<SavedBackup> {
+  checkReplaceable(path);
   const partial = `${path}.${randomBytes(4).toString("hex")}${PARTIAL_SUFFIX}`;
   const file = await onDisk("write", path, () => openFile(partial, "wx", OWNER_ONLY));
-  let bytes = 0;
-  async function* written(): AsyncGenerator<Bytes> {
-    for await (const piece of pieces) {
-      await onDisk("write", path, () => file.writeFile(piece));
-      onProgress((bytes += piece.length));
-      yield piece;
-    }
-  }
   try {
-    let header: BackupHeader | undefined;
-    let sha256 = "";
-    for await (const frame of decodeBackup(written())) {
-      if (frame.kind === "header") header = frame.header;
-      if (frame.kind === "end") sha256 = frame.sha256;
-    }
+    const write = (piece: Bytes): Promise<void> =>
+      onDisk("write", path, () => file.writeFile(piece));
+    const saved = await copyBackup(pieces, write, onProgress);
     await onDisk("write", path, async () => {
       await file.sync();
+      checkReplaceable(path);
       await rename(partial, path);
       await syncPath(dirname(path));
     });
-    return { header: defined(header, "a sound backup has a header"), bytes, sha256 };
+    return saved;
   } finally {
     await file.close();
     await rm(partial, { force: true });
   }
+}
+
+/** Hands each piece to `write`. Throws a BackupError unless they make a sound backup. */
+export async function copyBackup(
+  pieces: Pieces,
+  write: (piece: Bytes) => Promise<void>,
+  onProgress: (bytes: number) => void,
+): Promise<SavedBackup> {
+  let bytes = 0;
+  async function* written(): AsyncGenerator<Bytes> {
+    for await (const piece of pieces) {
+      await write(piece);
+      onProgress((bytes += piece.length));
+      yield piece;
+    }
+  }
+  let header: BackupHeader | undefined;
+  let sha256 = "";
+  for await (const frame of decodeBackup(written())) {
+    if (frame.kind === "header") header = frame.header;
+    if (frame.kind === "end") sha256 = frame.sha256;
+  }
+  return { header: defined(header, "a sound backup has a header"), bytes, sha256 };
+}
+
+export function checkReplaceable(path: string): void {
+  const problem = whyNotReplaceable(path);
+  if (problem === undefined) return;
+  const remedy = "give the name of a file, or - for standard output";
+  throw new BackupError(`cannot write ${path}: ${problem}`, remedy);
 }
 
 export async function* readBackupFile(path: string): AsyncGenerator<Bytes> {

@@ -11,7 +11,7 @@ import { holdsStore, installStagedStore, stageStore } from "./data-dir.ts";
 import { datalessNodeIds } from "./dataless-nodes.ts";
 import { BackupError } from "./errors.ts";
 import { readBackupFile } from "./file.ts";
-import type { BackupHeader } from "./format.ts";
+import type { BackupHeader, Pieces } from "./format.ts";
 import { beginGeneration, checkUnused, nextGeneration, type RestoreChoices } from "./generation.ts";
 import { lineageOf } from "./lineage.ts";
 import { type ClusterImage, imageOf, loadBackup } from "./load.ts";
@@ -44,9 +44,10 @@ export interface Restored {
   readonly datalessIds: readonly string[];
 }
 
-/** Reads the whole file, and builds every group's state from it. Throws a BackupError. */
-export async function verifyBackup(path: string): Promise<VerifiedBackup> {
-  const { header, machines, sha256 } = await loadBackup(readBackupFile(path));
+/** Reads the whole file or stream, and builds every group's state from it. Throws a BackupError. */
+export async function verifyBackup(source: string | Pieces): Promise<VerifiedBackup> {
+  const pieces = typeof source === "string" ? readBackupFile(source) : source;
+  const { header, machines, sha256 } = await loadBackup(pieces);
   return { header, sha256, image: imageOf(machines) };
 }
 

@@ -40,7 +40,7 @@ function registerSave(backup: Command, context: CliContext, world: VerbWorld): v
   const command = backup
     .command("save")
     .description("Save one consistent snapshot of all groups to a file, while the cluster runs.")
-    .argument("<file>", "file to write")
+    .argument("<file>", "file to write, or - for standard output")
     .option("--yes", "replace the file if it exists")
     .action(async (file: string, flags: { readonly yes?: boolean }) => {
       const { save } = await import("./save.ts");
@@ -55,7 +55,7 @@ function registerVerify(backup: Command, context: CliContext): void {
   const command = backup
     .command("verify")
     .description("Check a backup's checksums, load it as a restore would, and show what it holds.")
-    .argument("<file>", "backup file")
+    .argument("<file>", "backup file, or - for standard input")
     .action(async (file: string) => {
       const { verify } = await import("./offline.ts");
       await explained(() => verify(context, file));
@@ -72,7 +72,7 @@ function registerRestore(backup: Command, context: CliContext): void {
       "Restore a backup into one server's empty data directory. Run it for every server of the " +
         "new cluster, with the same file and options, and with the configuration of `serve`.",
     )
-    .argument("<file>", "backup file");
+    .argument("<file>", "backup file, or - for standard input");
   addConfigOptions(addRestoreOptions(command)).action(async (file: string, flags: RestoreFlags) => {
     const { config } = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
     const { restore } = await import("./offline.ts");

@@ -16,10 +16,12 @@ import { usageError } from "../../messages/failure.ts";
 import { countText } from "../../render/table.ts";
 import { headerJson } from "./describe.ts";
 import { choicesOf, datalessText, grantsText, type RestoreFlags } from "./restore-options.ts";
+import { sourceOf, STANDARD_STREAM } from "./streams.ts";
 
 export async function verify(context: CliContext, name: string): Promise<void> {
-  const file = path.resolve(context.cwd, name);
-  const { header, image, sha256 } = await verifyBackup(file);
+  const source = sourceOf(context, name);
+  const file = typeof source === "string" ? source : name;
+  const { header, image, sha256 } = await verifyBackup(source);
   const keyspaceCount = image.root.state.keyspaces.size;
   const nodeCount = image.root.state.nodes.size;
   const rangeCount = image.shards
@@ -31,7 +33,7 @@ export async function verify(context: CliContext, name: string): Promise<void> {
     json: () => ({ file, sha256, ...headerJson(header), ...counts, dataLineage }),
     text: () =>
       [
-        `${name} is a sound backup.`,
+        `${name === STANDARD_STREAM ? "The input" : name} is a sound backup.`,
         `Cluster:     ${header.clusterName} (${header.clusterId})`,
         `Lineage:     ${dataLineage ?? "none"}`,
         `Generation:  ${generationOf(image.root.revision)}`,
@@ -52,7 +54,7 @@ export async function restore(
 ): Promise<void> {
   const { cluster, server } = config;
   refuseJoining(config);
-  const backup = await verifyBackup(path.resolve(context.cwd, name));
+  const backup = await verifyBackup(sourceOf(context, name));
   const dataDir = path.resolve(context.cwd, server.dataDir);
   // Once its list has changed, a cluster's own configuration no longer derives its id.
   const keepsId = flags.oldClusterDead === true && !cluster.isIdGiven;

@@ -1,16 +1,17 @@
-// `cadastre backup save`: reads a backup from one server, page by page, into a file. It holds one
-// page in memory, and tries the next server if one fails.
+// `cadastre backup save`: reads a backup from one server, page by page, into a file or a pipe. It
+// holds one page in memory, and tries the next server if one fails.
 import { existsSync } from "node:fs";
 import path from "node:path";
-import { saveBackup, type SavedBackup } from "../../../directory/backup/file.ts";
+import { checkReplaceable, saveBackup, type SavedBackup } from "../../../directory/backup/file.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import type { ServerChannel } from "../../../library/client/channel.ts";
 import { EXIT, reasonRow } from "../../../common/wire/errors.ts";
 import type { CliContext } from "../../context.ts";
-import { CliError } from "../../messages/failure.ts";
+import { CliError, usageError } from "../../messages/failure.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
 import { type Connection, type VerbWorld, withConnection } from "../../verb-world.ts";
 import { headerJson, refusedError, sizeText } from "./describe.ts";
+import { saveToOutput, STANDARD_STREAM } from "./streams.ts";
 
 const PROGRESS_EVERY_MS = 1_000;
 const PAGE_ATTEMPTS = 3;
@@ -21,7 +22,9 @@ export async function save(
   name: string,
   { yes = false }: { readonly yes?: boolean },
 ): Promise<void> {
+  if (name === STANDARD_STREAM) return await stream(world, context);
   const file = path.resolve(context.cwd, name);
+  checkReplaceable(file);
   if (!yes && existsSync(file)) {
     const remedy = "give another name, or add --yes to replace it";
     throw new CliError({ message: `${name} already exists`, remedy, exit: EXIT.conflict });
@@ -36,12 +39,24 @@ export async function save(
   });
 }
 
-/** A backup cannot continue on another server, so it starts over there. */
+async function stream(world: VerbWorld, context: CliContext): Promise<void> {
+  if (context.stdout.columns !== undefined)
+    throw usageError("a backup is not text", "pipe or redirect the output, or name a file");
+  const { bytes, header } = await withConnection(world, context, (connection) =>
+    saveFromAnyServer(world, context, connection, undefined),
+  );
+  context.note(`Saved cluster ${header.clusterName} to standard output (${sizeText(bytes)}).`);
+}
+
+/**
+ * A backup cannot continue on another server, so it starts over there. Without a file it goes to
+ * the standard output, which cannot take back what it has been given.
+ */
 async function saveFromAnyServer(
   world: VerbWorld,
   context: CliContext,
   connection: Connection,
-  file: string,
+  file: string | undefined,
 ): Promise<SavedBackup> {
   const { timeoutMs } = context.options;
   const nowMs = (): number => world.wallNow().getTime();
@@ -55,7 +70,9 @@ async function saveFromAnyServer(
     })
     .toSorted((a, b) => a.rank - b.rank);
   let toldAtMs = nowMs();
+  let mayStartOver = true;
   const onProgress = (bytes: number): void => {
+    mayStartOver = file !== undefined;
     if (nowMs() - toldAtMs < PROGRESS_EVERY_MS) return;
     toldAtMs = nowMs();
     context.note(`saved ${sizeText(bytes)} so far`);
@@ -66,9 +83,11 @@ async function saveFromAnyServer(
     for (const { address } of candidates) {
       const channel = connection.channels(address);
       try {
-        return await saveBackup(file, pages(channel, timeoutMs, interrupt.signal), onProgress);
+        const pieces = pages(channel, timeoutMs, interrupt.signal);
+        if (file === undefined) return await saveToOutput(pieces, onProgress);
+        return await saveBackup(file, pieces, onProgress);
       } catch (error) {
-        if (!(error instanceof CliError) || interrupt.signal.aborted) throw error;
+        if (!(error instanceof CliError) || interrupt.signal.aborted || !mayStartOver) throw error;
         failure ??= error;
       } finally {
         channel.close();
@@ -87,7 +106,7 @@ async function* pages(
 ): AsyncGenerator<Bytes> {
   for (let backupId = "", page = 0, attempt = 1; ;) {
     const answer = await services.cluster.readBackup({ backupId, page }, { timeoutMs, signal });
-    if (signal.aborted) throw new CliError({ message: "interrupted; nothing was saved" });
+    if (signal.aborted) throw new CliError({ message: "interrupted; no backup was saved" });
     if (!answer.ok) {
       const mayRepeat = page > 0 && reasonRow(answer.error.reason).retry !== "never";
       if (mayRepeat && attempt++ < PAGE_ATTEMPTS) continue;

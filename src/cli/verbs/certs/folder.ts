@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { commandLine } from "../../../common/base/text/command-line.ts";
+import { whyNotReplaceable } from "../../../common/disk/replaceable.ts";
 import { expiryMsOf } from "../../../common/tls/chain.ts";
 import type { Identity } from "../../../common/tls/identity.ts";
 import {
@@ -107,6 +108,12 @@ function checkAbsent({ cert, key }: PairPaths, remedy: string): void {
 
 /** Each file is replaced by a rename, so that a running process never reads half of one. */
 function writePair(paths: PairPaths, pair: KeyPair): void {
+  for (const file of [paths.cert, paths.key]) {
+    const problem = whyNotReplaceable(file);
+    if (problem === undefined) continue;
+    const remedy = "move it away, or give another --dir";
+    throw new CliError({ message: `cannot write ${file}: ${problem}`, remedy });
+  }
   const suffix = `.${process.pid}.new`;
   try {
     mkdirSync(path.dirname(paths.key), { recursive: true });

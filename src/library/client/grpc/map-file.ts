@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
+import { whyNotReplaceable } from "../../../common/disk/replaceable.ts";
 import type { MapStore } from "../routing/types.ts";
 
 /** No save takes so long: its process was killed. */
@@ -23,6 +24,8 @@ export function mapFile(file: string): MapStore {
         throw error;
       }),
     save: async (parts) => {
+      const problem = whyNotReplaceable(file);
+      if (problem !== undefined) throw new Error(`cannot write ${file}: ${problem}; name a file`);
       const draft = `${file}.draft-${randomUUID()}`;
       await mkdir(path.dirname(file), { recursive: true });
       await removeAbandonedDrafts(file);
