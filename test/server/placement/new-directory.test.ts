@@ -4,6 +4,7 @@ import { MemoryStore } from "../../../src/testing/index.ts";
 import { give, localOnA, makeAutomatic, STOPPED } from "../../backup/operator.ts";
 import { backupOf, restore } from "../../backup/support.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { MoverWorld } from "../../mover/world.ts";
 
 const EMPTY = { dataDir: "empty", wait: true };
 
@@ -21,6 +22,41 @@ test.each(["none", "shared"] as const)("with data %s it waits, and serves again"
   await expect(placed.join("a")).rejects.toMatchObject({ reason: "NODE_ID_TAKEN" });
   await placed.pass(10_000);
   expect(placed.events).toHaveLength(24);
+});
+
+test("a new id is refused on a directory whose local data another id holds", async () => {
+  const placed = await VirtualNodes.with(["a"], { data: "local" });
+  await placed.kill("a");
+  for (const ms of [0, 30_000]) {
+    await placed.pass(ms);
+    const renamed = placed.join("b", { dataDir: "a", wait: true });
+    await expect(renamed).rejects.toMatchObject(takenFor("renamed"));
+    await expect(renamed).rejects.toThrow("has the local data of node a; start it as a");
+  }
+  await placed.join("a", { address: "renamed:80" });
+  await placed.until({ a: 12 });
+});
+
+test("a node without local data may be renamed, also beside a local keyspace", async () => {
+  const placed = await VirtualNodes.with(["a"], { data: "shared" });
+  await placed.create({ data: "local", placement: "manual" }, "other");
+  await placed.kill("a");
+  await placed.join("b", { dataDir: "a" });
+  await placed.until({ b: 12 });
+});
+
+test("a node whose local data was drained away may be renamed", async () => {
+  const world = await MoverWorld.start("a", { placement: "auto" });
+  await world.append("apple", "1");
+  await world.start("b");
+  await world.cadastre.client.ownership.drainNode({ nodeId: "a" });
+  await world.until(() => Object.keys(world.contents("a")).length === 0);
+  await world.node("a").leave();
+  world.nodes.delete("a");
+  world.stores.set("c", world.store("a"));
+  await world.start("c", { dataDir: "a" });
+  await world.move("c");
+  expect(await world.read("apple")).toEqual({ nodeId: "c", value: "1" });
 });
 
 test("an operator's drain and overrides stay", async () => {

@@ -12,6 +12,7 @@ import { commandLine } from "../../../../common/base/text/command-line.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { bool, oneOf, optional, struct, uint } from "../../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import {
@@ -19,10 +20,11 @@ import {
   rebindingObstacle,
   type RebindingObstacle,
 } from "../../../machine/shard/sessions/rebinding.ts";
-import { holderCodec } from "../../../machine/shard/types.ts";
+import { type Holder, holderCodec } from "../../../machine/shard/types.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
+import { NO_DATA_UUID } from "../../../../common/wire/streams/heartbeat.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import { queryShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
@@ -90,6 +92,40 @@ export async function prepareRebinding(
   return untold === undefined
     ? ok(rootRevision)
     : failed(explainRace(groups, nodeId, untold.error));
+}
+
+/**
+ * Refuses a new id on a directory whose local data is listed under another id. The node would serve
+ * none of that data, and the other id would count as lost.
+ */
+export async function refuseRenaming(
+  groups: Serving,
+  { dataUuid, nodeId }: Holder,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const root = groups.rootState;
+  if (dataUuid === NO_DATA_UUID || root.nodes.get(nodeId)?.dataUuid === dataUuid) return undefined;
+  const local = root.keyspaces.toValues().filter(({ settings }) => settings.dataKind === "local");
+  if (local.length === 0) return undefined;
+  for (const { nodeId: oldId } of root.nodes
+    .toValues()
+    .filter((one) => one.dataUuid === dataUuid)) {
+    const { keyspaces } = nodeProfile(root, oldId);
+    const hasLocal = local.some(({ settings }) => keyspaces.includes(settings.name));
+    if (keyspaces.length > 0 && !hasLocal) continue;
+    const parts = await queryShards(groups, NODE_BINDING, { nodeId: oldId, dataUuid }, context);
+    if (!parts.ok) return parts.error;
+    if (!parts.value.some(({ obstacle }) => obstacle === "data" || obstacle === "report")) continue;
+    const message =
+      `the data directory of storage node ${nodeId} has the local data of node ${oldId}; start ` +
+      `it as ${oldId}, at any address, or give ${nodeId} an empty directory; to change the id, ` +
+      `first move the data away with \`${commandLine("node drain", [oldId])}\``;
+    return refusal("NODE_ID_TAKEN", message, {
+      metadata: { subject: oldId, revision: String(root.revision), cause: "renamed" },
+      field: "node_id",
+    });
+  }
+  return undefined;
 }
 
 /** A group that rejects what step 1 allowed has just heard from another process with this id. */

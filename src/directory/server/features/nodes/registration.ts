@@ -35,7 +35,7 @@ import { tellEveryShard } from "../../calls/every-shard.ts";
 import { requireVersion } from "../../calls/versions.ts";
 import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
 import { claimKeyRules, refuseKeyRules } from "./key-rules.ts";
-import { explainRace, prepareRebinding } from "./rebinding.ts";
+import { explainRace, prepareRebinding, refuseRenaming } from "./rebinding.ts";
 
 export const register: Handler<"register"> = async (groups, request, context) => {
   const { nodeId, dataUuid, addresses, zone, capacity } = request;
@@ -96,6 +96,8 @@ async function submitRegistration(
   if (unread !== undefined) return failed(unread);
   if (groups.rootState.version < COPIES_VERSION)
     return await askRoot(groups, { requestId, command: stated }, context);
+  const renamed = await refuseRenaming(groups, stated, context);
+  if (renamed !== undefined) return failed(renamed);
   const hasGrowth = groups.rootState.version >= GROWTH_VERSION;
   const isExclusive = hasGrowth && exclusiveAddress === true;
   const taken = isExclusive ? await refuseLiveHolder(groups, stated, context) : undefined;
