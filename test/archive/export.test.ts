@@ -209,6 +209,22 @@ test("a store that replicates by itself, and a keyspace without local data, are 
   await expect(exportFrom(other, new MemoryFolder())).rejects.toThrow("has no local data");
 });
 
+test("a keyspace that is not local is exported from all its nodes, and the owner wins", async () => {
+  const world = new MoverWorld();
+  await world.keyspace({ kind: "range", data: "none", splitAt: ["k020"] });
+  for (const id of "abc") await world.start(id);
+  await world.grant(world.node("a"));
+  for (const [key, value] of Object.entries(DATA)) await world.append(key, value);
+  await world.grant(world.node("b"));
+  await world.append("k001", "new");
+  const folder = new MemoryFolder();
+  await exportFrom(world, folder);
+  expect(brief(await folder.contents())).toEqual(brief({ ...DATA, k001: "new" }));
+  await world.kill("a");
+  await world.pass(15_000);
+  await expect(exportFrom(world, new MemoryFolder())).rejects.toThrow("node a is down");
+});
+
 test("a pass opens one keyspace at one node, for its purpose and for a minute", async () => {
   const world = await MoverWorld.start("ab");
   await world.append("k", "secret");

@@ -77,7 +77,7 @@ async function exportPiece(
   async function* pageEntries(): AsyncGenerator<Entry> {
     for await (const { changed, entries } of owners.pages(piece, id)) {
       await overlay.add(changed);
-      const more = bytesOf([{ namespace: "", entries }]);
+      const more = bytesOf([{ namespace: "", entries: entries.length > 0 ? entries : changed }]);
       bytes += more;
       onBytes(more);
       yield* entries;

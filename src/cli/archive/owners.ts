@@ -52,11 +52,12 @@ export class Owners {
   readonly #mayImport: boolean;
   /** By shard and node. */
   readonly #peers = new Map<string, Peer & { readonly renewAtMs: number }>();
+  #keeperIds: readonly string[] | undefined;
 
-  /** Throws unless the keyspace has local data. */
+  /** Throws for an import, unless the keyspace has local data. */
   constructor(context: ArchiveContext, { mayImport }: { readonly mayImport: boolean }) {
     const { dataKind, name } = context.keyspace;
-    if (dataKind !== "local") {
+    if (mayImport && dataKind !== "local") {
       const message = `keyspace ${name} has no local data, because its data is "${dataKind}"`;
       throw new ArchiveError("unsupported", message, "name a keyspace with `--data local`");
     }
@@ -72,10 +73,47 @@ export class Owners {
     }
   }
 
-  async *pages({ range, span }: Piece, readerId: string): AsyncGenerator<Exported> {
+  async *pages(piece: Piece, readerId: string): AsyncGenerator<Exported> {
+    if (this.#with.keyspace.dataKind === "local") return yield* this.#pagesAt(piece, readerId);
+    // The ranges have moved without their keys. A later page wins, so the owner's come last.
+    const isOwner = (id: string): number => Number(id === piece.range.owner?.nodeId);
+    this.#keeperIds ??= await this.#listKeepers(piece.range);
+    for (const nodeId of this.#keeperIds.toSorted((a, b) => isOwner(a) - isOwner(b))) {
+      for await (const page of this.#pagesAt(piece, readerId, nodeId))
+        yield { ...page, entries: [], changed: [...page.entries, ...page.changed] };
+    }
+  }
+
+  /** The nodes that may have keys of a keyspace that is not local, also those that are down. */
+  async #listKeepers(range: Descriptor): Promise<string[]> {
+    const { client, keyspace, stopped: signal } = this.#with;
+    const ids: string[] = [];
+    let [pageToken, hasMover] = ["", false];
+    do {
+      const page = await client.directory.listNodes({ pageToken }, { signal });
+      for (const { keyspaces = [], nodeId, sessionOpen } of page.nodes) {
+        if (keyspaces.length > 0 && !keyspaces.includes(keyspace.name)) continue;
+        const isKeeper = sessionOpen && (await this.#issuePass(range, nodeId)).address !== "";
+        hasMover ||= isKeeper;
+        if (isKeeper || !sessionOpen) ids.push(nodeId);
+      }
+      pageToken = page.nextPageToken;
+    } while (pageToken !== "");
+    if (hasMover) return ids;
+    const message =
+      `keyspace ${keyspace.name} has no local data, because its data is "${keyspace.dataKind}", ` +
+      "and none of its running nodes has a mover";
+    throw new ArchiveError("unsupported", message, "name a keyspace with `--data local`");
+  }
+
+  async *#pagesAt(
+    { range, span }: Piece,
+    readerId: string,
+    nodeId?: string,
+  ): AsyncGenerator<Exported> {
     let cursor: string | undefined;
     do {
-      const reply = await this.ask(range, { kind: "exportPage", span, readerId, cursor });
+      const reply = await this.ask(range, { kind: "exportPage", span, readerId, cursor }, nodeId);
       const page = expectReply("exported", reply);
       yield page;
       ({ cursor } = page);
@@ -83,15 +121,15 @@ export class Owners {
   }
 
   /** A second try, with a new pass, saves the work on a range from a passing fault. */
-  async ask(range: Descriptor, question: Question): Promise<Reply> {
+  async ask(range: Descriptor, question: Question, nodeId?: string): Promise<Reply> {
     try {
-      return await this.#askOnce(range, question);
+      return await this.#askOnce(range, question, nodeId);
     } catch (error) {
       if (!(error instanceof TransientError)) throw error;
       const now = await this.#lookUp(question.span.startKey);
       if (now.epoch !== range.epoch || !spansEqual(now.span, range.span)) throw error;
       // The first failure is the cause, and may have ended the export at the node.
-      return await this.#askOnce(now, question).catch((second: unknown) => {
+      return await this.#askOnce(now, question, nodeId).catch((second: unknown) => {
         throw second instanceof TransientError ? error : second;
       });
     }
@@ -152,13 +190,16 @@ export class Owners {
     return defined(ranges[0], "ranges tile the keyspace").descriptor;
   }
 
-  async #askOnce(range: Descriptor, question: Question): Promise<Reply> {
-    const { epoch, group, keyspace, owner, rangeId } = range;
-    if (owner === undefined) {
+  async #askOnce(
+    range: Descriptor,
+    question: Question,
+    nodeId = range.owner?.nodeId,
+  ): Promise<Reply> {
+    const { epoch, group, keyspace, rangeId } = range;
+    if (nodeId === undefined) {
       const isManual = this.#with.keyspace.placement === "manual";
       throw new TransientError(`range ${rangeId} has no owner${isManual ? MANUAL : ""}`);
     }
-    const { nodeId } = owner;
     const name = `${group}/${nodeId}`;
     const known = this.#peers.get(name);
     const isFresh = known !== undefined && known.renewAtMs > this.#with.clock.nowMs();
@@ -176,13 +217,21 @@ export class Owners {
     return reply;
   }
 
-  async #getPass(
+  #issuePass(
     { group, keyspace }: Descriptor,
     nodeId: string,
-  ): Promise<Peer & { readonly renewAtMs: number }> {
-    const { client, clock, stopped: signal } = this.#with;
+  ): ReturnType<ArchiveContext["client"]["cluster"]["issueDataPass"]> {
+    const { client, stopped: signal } = this.#with;
     const request = { group, nodeId, keyspace, mayImport: this.#mayImport };
-    const { address, pass, validMs } = await client.cluster.issueDataPass(request, { signal });
+    return client.cluster.issueDataPass(request, { signal });
+  }
+
+  async #getPass(
+    range: Descriptor,
+    nodeId: string,
+  ): Promise<Peer & { readonly renewAtMs: number }> {
+    const { clock } = this.#with;
+    const { address, pass, validMs } = await this.#issuePass(range, nodeId);
     if (address === "")
       throw new TransientError(`node ${nodeId} is down, or has joined without a mover`);
     return { nodeId, address, pass, renewAtMs: clock.nowMs() + validMs / 2 };

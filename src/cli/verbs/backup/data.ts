@@ -45,13 +45,20 @@ interface Target {
   readonly dir: string;
 }
 
+const STRANDED =
+  "This keyspace's ranges move without their keys, so the keys of all its nodes are exported. " +
+  "The owner's value wins. Where the owner has none, a value may be old or was deleted since.";
+
 export async function runExport(
   world: VerbWorld,
   context: CliContext,
   target: Target,
 ): Promise<void> {
   const terms = { id: randomUUID(), startedAt: world.wallNow() };
-  const manifest = await run(world, context, target, (archive) => exportData(archive, terms));
+  const manifest = await run(world, context, target, (archive) => {
+    if (archive.keyspace.dataKind !== "local") context.note(STRANDED);
+    return exportData(archive, terms);
+  });
   context.print({
     json: () => summaryJson(context, target, manifest),
     text: () => `Exported ${amountText(manifest)} of keyspace ${target.keyspace} to ${target.dir}.`,

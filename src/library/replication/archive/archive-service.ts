@@ -1,12 +1,13 @@
 /**
  * A node's part in `cadastre data export` and `cadastre data import`. Each request takes the way of
  * an application's: it is admitted by the guard, waits for the range's members, and is answered
- * only if the lease has held.
+ * only if the lease has held. The exception is in stranded.ts.
  */
 
 import type { Epoch } from "../../../common/base/brands.ts";
 import { bytesEqual, bytesToHex, EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { spanContains, spanCovers } from "../../../common/base/span.ts";
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { Admission } from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { Handlers } from "../handlers.ts";
@@ -25,6 +26,7 @@ import type {
 } from "./messages.ts";
 import { Passes } from "./passes.ts";
 import { SpanExport } from "./span-export.ts";
+import { strandedPage } from "./stranded.ts";
 
 const READERS_MAX = 8;
 const READER_IDLE_MS = 30_000;
@@ -33,6 +35,11 @@ export interface ArchiveParts extends MoverContext {
   readonly seat: Seat;
   readonly handlers: Handlers;
   readonly owned: Pick<ReplicationParticipant, "get">;
+  readonly keyspaces: {
+    get(name: string): KeyspaceRecord | undefined;
+    refresh(name: string): void;
+    whenFresh(): Promise<void>;
+  };
 }
 
 interface Reader {
@@ -68,6 +75,8 @@ export class ArchiveService {
       throw new Error("the pass does not allow this request");
     }
     if (tail === undefined) return { kind: "impossible", cause: "selfReplicating" };
+    if (request.kind === "exportPage" && !(await this.#mayBeLocal(keyspace)))
+      return strandedPage(this.#with, tail.store, request);
     const epoch = request.epoch as Epoch;
     const key = span.startKey;
     const admitted = seat.guard({ keyspace, key, epoch, isGated: true, isCounted: true });
@@ -88,6 +97,14 @@ export class ArchiveService {
     } finally {
       admission.finish();
     }
+  }
+
+  async #mayBeLocal(name: string): Promise<boolean> {
+    const { keyspaces } = this.#with;
+    if (keyspaces.get(name)?.dataKind === "local") return true;
+    keyspaces.refresh(name);
+    await keyspaces.whenFresh();
+    return (keyspaces.get(name)?.dataKind ?? "local") === "local";
   }
 
   #exportPage(tail: Tail, replicated: ReplicatedRange, request: ExportPage): Promise<Exported> {
