@@ -5,6 +5,7 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { Bytes } from "../common/base/bytes.ts";
 import { type Reason, reasonRow } from "../common/wire/errors.ts";
 import type { Timers } from "./client/ports.ts";
 import type { RequestContext, Some } from "./node/request.ts";
@@ -67,6 +68,13 @@ export interface HandlerSetting {
   isWanted(): boolean;
 }
 
+/** The keys that a handler has read from one store. */
+interface StoreReads {
+  readonly store: object;
+  readonly contexts: Some<RequestContext>;
+  readonly keys: Bytes[];
+}
+
 export class RunningHandler {
   readonly setting: HandlerSetting;
   /** That of its request's latest attempt. */
@@ -75,6 +83,8 @@ export class RunningHandler {
   waitingChains: (() => readonly string[]) | undefined;
   /** Set by the ready store, which then looks for a cycle. */
   onChain: (() => void) | undefined;
+  /** Set by the ready store, for a read-only handler (store-reads.ts). */
+  reads: StoreReads | "unknown" | undefined;
   /** The ids of the calls that it awaits now. undefined: it has not had a key's turn. */
   openCalls: Set<string> | undefined;
   /** How many of its nested writes may have taken effect. */

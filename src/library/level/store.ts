@@ -6,14 +6,22 @@
 import { checkLimits } from "../errors.ts";
 import { nextHeaders } from "../http/scan.ts";
 import { partialReceipt } from "../node/moving/receipts.ts";
-import { lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
+import { noteGet, noteScan } from "../node/moving/store-reads.ts";
+import { checkLocal, lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
 import type { RequestContext } from "../node/request.ts";
 import { type Writer, WRITERS } from "../node/writer.ts";
 import { RunningHandler } from "../running-handler.ts";
 import { compareBytes } from "../../common/base/bytes.ts";
 import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
 import type { EpochMemory } from "../fence/index.ts";
-import { type Change, isVoid, namespaceOf } from "../replication/range-mover.ts";
+import {
+  type Change,
+  type ChangePage,
+  type DataRange,
+  isVoid,
+  namespaceOf,
+  type SnapshotPage,
+} from "../replication/range-mover.ts";
 import { Database } from "./database.ts";
 import { loadEpochs } from "./epochs.ts";
 import { type Batch, GroupCommit, type Job } from "./group-commit.ts";
@@ -148,6 +156,7 @@ export class LevelStore extends LevelMover {
    */
   async get(context: RequestContext): Promise<Buffer | undefined> {
     const name = nameOf(context);
+    noteGet(this, context, storedKey);
     const writer = WRITERS.get(context.fenceToken);
     if (writer?.handler?.hasEnded === false) {
       this.#unlisted ??= this.#commits.flush().catch(() => {});
@@ -266,6 +275,7 @@ export class LevelStore extends LevelMover {
   async scan(context: RequestContext, options: ScanOptions = {}): Promise<ScanPage> {
     checkScan(options);
     const { limit, nextRangeKey, span } = planScan(context, options);
+    noteScan(context);
     const range = { namespace: namespaceOf(context), span };
     const page = await readPage(this.#database, range, SCAN_BYTES, limit);
     const skipped = prefixLength(context);
@@ -276,6 +286,17 @@ export class LevelStore extends LevelMover {
     const isAhead = nextRangeKey !== undefined && compareBytes(span.startKey, nextRangeKey) > 0;
     const next = page.nextKey ?? (isAhead ? span.startKey : nextRangeKey);
     return { ...result, headers: nextHeaders(next) };
+  }
+
+  /** A handler may call this too, and then reads more than its own keys. */
+  override snapshot(range: DataRange, maxBytes: number): Promise<SnapshotPage> {
+    noteScan();
+    return super.snapshot(range, maxBytes);
+  }
+
+  override changes(range: DataRange, after: number, maxBytes: number): Promise<ChangePage> {
+    noteScan();
+    return super.changes(range, after, maxBytes);
   }
 
   /** Finishes the writes that were started, and closes the database. Let the node leave first. */
@@ -319,6 +340,7 @@ export class LevelStore extends LevelMover {
     if (preparation !== undefined) return preparation.then(() => this.#commit(write, job));
     const addTo = (batch: Batch): void => {
       if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
+      checkLocal(write, fence);
       fence?.admit(write, batch.ended);
       job.addTo(batch);
       for (const writer of write.writers) writer.hasWritten = true;

@@ -101,6 +101,7 @@ export class Admitter {
     const admissions: Admission[] = [];
     const admission = new JoinedAdmissions(admissions);
     const request = new RunningRequest(admission, options.caller, this.#parts.host.clock);
+    request.keyspaces = this.#parts.keyspaces;
     const operation = this.#operationOf(claims[0], options);
     const candidate = { request, operation, options, admissions, ranges: [] };
     let refused: Result<never, Refusal> | undefined;

@@ -16,7 +16,9 @@ import type { Clock } from "../client/ports.ts";
 import { STILL_RUNNING } from "../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { hasSameCredentials, isSameCaller, otherCaller } from "../operation.ts";
+import type { KeysRead } from "../replication/mover.ts";
 import type { RunningHandler } from "../running-handler.ts";
+import { keysReadBy } from "./moving/store-reads.ts";
 import { isWaiting, type Line, resumeAll } from "./node-queue.ts";
 import { noReceipt } from "./repeats.ts";
 
@@ -56,6 +58,8 @@ export class HandlerOperation {
   bodyDigest: string | undefined;
   /** Set while it runs. */
   handler: RunningHandler | undefined;
+  /** Set when a read has ended, if the ready store saw all that it read. */
+  keysRead: KeysRead | undefined;
   /** The attempts that are waiting for `outcome`. */
   readonly forOutcome: Line = [];
   /** The attempts whose client has not heard the result, until a later one delivers it. */
@@ -201,6 +205,7 @@ export class Operations {
         this.#results.set(operation, ENTRY_BYTES + name.length);
       operation.outcome = failed({ error });
     }
+    operation.keysRead = keysReadBy(operation.handler);
     operation.handler = undefined;
     this.remove(operation);
     resumeAll(forOutcome);

@@ -356,13 +356,8 @@ export class RequestPath {
     const { outcome } = operation;
     if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
     if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
-    if (
-      moving !== undefined &&
-      !(await moving.mover.replicate(
-        contexts.map(({ fenceToken }) => fenceToken),
-        readOnly !== true,
-      ))
-    ) {
+    const ranges = contexts.map(({ fenceToken }) => fenceToken);
+    if (moving && !(await moving.mover.replicate(ranges, readOnly !== true, operation.keysRead))) {
       const message = "the range's replicas have not confirmed the operation; repeat it";
       return failed(localRefusal("UNCERTAIN", message));
     }

@@ -5,12 +5,15 @@
 
 import type { JointAdmission } from "../fence/guard/admission.ts";
 import type { RunningHandler } from "../running-handler.ts";
+import type { KnownKeyspaces } from "./known-keyspaces.ts";
 import type { RequestContext } from "./request.ts";
 
 export interface Writer {
   readonly admission: Pick<JointAdmission, "assertStillHeld">;
   readonly contexts: readonly RequestContext[];
   readonly startMs: number;
+  /** The records of the node that has admitted it. */
+  readonly keyspaces: Pick<KnownKeyspaces, "get"> | undefined;
   /** Set when its handler starts. */
   readonly handler: RunningHandler | undefined;
   /** The store has taken one of its writes, so a later one cannot be refused as "not applied". */

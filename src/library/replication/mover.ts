@@ -71,6 +71,12 @@ export interface UsedKey {
   readonly position: Bytes;
 }
 
+/** All the stored keys that a read has seen. It need not wait for writes to other keys. */
+export interface KeysRead {
+  readonly store: object;
+  readonly keys: readonly Bytes[];
+}
+
 /** A read that may be served from this node's copy of a range. */
 export interface ReplicaRead {
   readonly descriptor: Descriptor;
@@ -254,7 +260,12 @@ export class Mover implements RangeCopies {
    * Whether every in-sync copy has all that the store has for the ranges. Reads need this too: they
    * may have seen a write that a failover would lose.
    */
-  async replicate(ranges: readonly KeyRange[], isWrite: boolean): Promise<boolean> {
+  async replicate(
+    ranges: readonly KeyRange[],
+    isWrite: boolean,
+    read?: KeysRead,
+  ): Promise<boolean> {
+    const readKeys = read?.store === this.#parts.ownStore ? read.keys : undefined;
     for (const range of ranges) {
       // A split or merge ends a range, and the next ones take over the wait.
       for (let failed: ReplicatedRange | undefined; ;) {
@@ -262,7 +273,7 @@ export class Mover implements RangeCopies {
         if (owned === undefined || (failed !== undefined && owned.includes(failed))) return false;
         failed = undefined;
         for (const replicated of owned)
-          if (!failed && !(await replicated.replicate(isWrite))) failed = replicated;
+          if (!failed && !(await replicated.replicate(isWrite, readKeys))) failed = replicated;
         if (failed === undefined) break;
       }
     }

@@ -41,6 +41,7 @@ export class RunningRequest implements Writer {
   epoch = 0 as Epoch;
   hasWritten = false;
   handler: Writer["handler"];
+  keyspaces: Writer["keyspaces"];
   /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
   isParted = false;
   /** A hand-over waits for this request. */

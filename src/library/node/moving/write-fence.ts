@@ -8,6 +8,7 @@
 
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { spanContains } from "../../../common/base/span.ts";
+import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { Clock } from "../../client/ports.ts";
 import { StrayWrite, strayKeyOf } from "../../replication/handlers.ts";
 import type { Holdings } from "../../replication/holdings/holdings.ts";
@@ -48,6 +49,10 @@ export class WriteFence {
     this.#with = parts;
   }
 
+  get keyspaces(): WriteFenceParts["keyspaces"] {
+    return this.#with.keyspaces;
+  }
+
   /**
    * Set while the node is taking one of the write's ranges over. An `acquired` listener may run
    * before that has ended, and a write from before the claim would not count as this owner's.
@@ -64,7 +69,7 @@ export class WriteFence {
   admit(write: Write, synced: Promise<unknown>): void {
     const { clock, holdings, mover, stopped } = this.#with;
     const { keys, namespace, writers } = write;
-    // The library copies nothing of these keys: they are being preloaded, or are not local.
+    // The library copies nothing of these keys: they are being preloaded, or of no keyspace.
     const isUnknown = keys.every((key) => holdings.at(namespace, key) === undefined);
     if (isUnknown && !holdings.wasErased(namespace)) return;
     if (stopped.aborted) {
@@ -136,13 +141,31 @@ export class WriteFence {
   }
 
   #replicatedAt(namespace: string, key: Bytes): ReplicatedRange | undefined {
-    const floorAt = namespace.indexOf("@");
-    const keyspace = floorAt < 0 ? namespace : namespace.slice(0, floorAt);
-    const replicated = this.#with.mover.owned.at(keyspace, key);
+    const replicated = this.#with.mover.owned.at(keyspaceOf(namespace), key);
     return replicated?.hasEnded === false && replicated.range.namespace === namespace
       ? replicated
       : undefined;
   }
+}
+
+/** Throws if the keyspace's ranges change owner without their data (law 57). */
+export function checkLocal({ namespace, writers }: Write, fence: WriteFence | undefined): void {
+  const name = keyspaceOf(namespace);
+  const { dataKind = "local" } = (writers[0] ?? fence)?.keyspaces?.get(name) ?? {};
+  if (dataKind === "local") return;
+  const message =
+    `the store takes no write to keyspace ${name}, because its data is "${dataKind}", so its ` +
+    'ranges move without their keys; use a keyspace with data "local", and bring the stored keys ' +
+    `along with \`${commandLine("data export", [name], { to: "FOLDER" })}\` and \`data import\``;
+  // INVALID tells the client that nothing was applied.
+  throw writers.some((one) => one.hasWritten)
+    ? new Error(message)
+    : new Rejection("INVALID", message);
+}
+
+function keyspaceOf(namespace: string): string {
+  const floorAt = namespace.indexOf("@");
+  return floorAt < 0 ? namespace : namespace.slice(0, floorAt);
 }
 
 /** Nearly every write has one writer, and `flatMap` is slow. */

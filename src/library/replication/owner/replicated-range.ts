@@ -167,17 +167,23 @@ export class ReplicatedRange implements FollowedRange<Follower> {
     return `waits to compare its data with ${names}, because its owner has restarted`;
   }
 
-  /** Whether every copy that may become the owner has all writes so far. */
-  async replicate(isWrite: boolean): Promise<boolean> {
+  /** Whether every copy that may become the owner has all writes so far, or all to `readKeys`. */
+  async replicate(isWrite: boolean, readKeys?: readonly Bytes[]): Promise<boolean> {
     const { members } = this;
     if (!this.#isStarted) await this.#started;
     if ((isWrite || members.followers.length > 0) && !(await this.#pull())) return false;
     if (isWrite && this.#isUnraised && !(await this.#pull(true))) return false;
     const { wroteAt } = this;
-    const behind = members.followers.filter((one) => one.isAwaited && one.acknowledged < wroteAt);
-    for (const one of behind) members.onAwaited(one);
-    const reached =
-      behind.length === 0 ? [] : await Promise.all(behind.map((one) => one.reach(wroteAt)));
+    const written = isWrite ? undefined : this.#claim?.holding.written;
+    const waits: Promise<boolean>[] = [];
+    for (const one of members.followers) {
+      if (!one.isAwaited || one.acknowledged >= wroteAt) continue;
+      const needed = (readKeys && written?.lastWriteTo(readKeys, one.acknowledged)) ?? wroteAt;
+      if (one.acknowledged >= needed) continue;
+      members.onAwaited(one);
+      waits.push(one.reach(needed));
+    }
+    const reached = waits.length === 0 ? [] : await Promise.all(waits);
     return reached.every(Boolean) && this.isReady && (!isWrite || members.spareCount >= 0);
   }
 

@@ -46,6 +46,19 @@ export class Written {
     return { keys: [...keys].map(toKey), receipts };
   }
 
+  /**
+   * The position of the last write to one of the keys, or `after` if none is later than that.
+   * undefined: the list does not reach back to `after`.
+   */
+  lastWriteTo(keys: readonly Bytes[], after: number): number | undefined {
+    if (after < this.#from) return undefined;
+    const wanted = new Set(keys.map(toText));
+    const last = this.#items.findLast(
+      ({ id, key, position }) => position <= after || (id === undefined && wanted.has(key)),
+    );
+    return Math.max(after, last?.position ?? after);
+  }
+
   add({ entries, position, receipt }: LoggedChange): void {
     for (const { key } of entries) this.#push(position, key, undefined);
     if (receipt !== undefined) this.#push(position, receipt.key, receipt.id);
