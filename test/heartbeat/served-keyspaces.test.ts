@@ -22,3 +22,12 @@ test.each([
   expect(String(node.exit)).toMatch(exit);
   expect(rig.root.nodes.get("a")?.incarnation === earlier).toBe(exit === REFUSED);
 });
+
+test("a node that names a keyspace whose writes need two copies is refused", async () => {
+  const rig = await Rig.start({}, { dataKind: "local", replicas: 3 });
+  const node = rig.launch("a", { identity: { nodeId: "a", keyspaces: ["demo"], ...SILENT } });
+  await rig.pass(LEASE_MS);
+  expect(String(node.exit)).toContain(
+    "node a is on Heartbeat, so it cannot replicate keyspace demo",
+  );
+});

@@ -87,7 +87,10 @@ export class Members {
     for (const follower of lost) follower.stall();
     const needed = this.#with.minInSync(this.#descriptor.keyspace);
     const working = this.fellows.length + 1 - lost.length;
-    return `has ${working} of the ${needed} working in-sync copies that --min-in-sync asks for`;
+    return (
+      `has ${working} of the ${needed} working in-sync copies that --min-in-sync asks for, so ` +
+      `writes need ${needed} running nodes with a copy`
+    );
   }
 
   onOverdue(follower: Follower): void {

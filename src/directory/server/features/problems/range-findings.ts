@@ -6,11 +6,11 @@
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { NO_ROOM } from "../../../../common/base/room.ts";
 import { secondsText } from "../../../balancer/explain/local-data.ts";
-import { ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
+import { eligibleNodes, ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
 import { workingIds } from "../../../balancer/view/rules/missing-copies.ts";
 import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
-import type { ClusterView } from "../../../balancer/view/cluster.ts";
+import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { keyspaceProfile, nodeProfile } from "../../../machine/root/state.ts";
 import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
@@ -60,7 +60,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     const { copyCount, view } = keyspace;
     const keyspaceId = source.root.keyspaceIds.get(view.name);
     if (copyCount === 1 || keyspaceId === undefined || idle.has(view.name)) continue;
-    yield* refusedWrites(copies, keyspace);
+    yield* refusedWrites(cluster, copies, keyspace);
     const count = missingCopies(source.shard, keyspaceId, copyCount);
     if (count === 0) continue;
     const why = explainFirst(keyspace.damaged("all", () => true));
@@ -114,7 +114,11 @@ function about(keyspace: string): Pick<Finding, "subject" | "keyspace"> {
   return { subject: keyspace, keyspace };
 }
 
-function* refusedWrites(copies: CopiesView, keyspace: CopiedKeyspace): Generator<Finding> {
+function* refusedWrites(
+  cluster: ClusterView,
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+): Generator<Finding> {
   const { minInSync = 1, name } = keyspace.view;
   if (minInSync === 1) return;
   const blockedIds: string[] = [];
@@ -125,8 +129,18 @@ function* refusedWrites(copies: CopiesView, keyspace: CopiedKeyspace): Generator
   }
   if (blockedIds.length === 0) return;
   const more = examined > EXAMINED_MAX ? ", and further ranges were not counted" : "";
-  const cause = `fewer than ${minInSync} in-sync copies work, as in range ${blockedIds[0]}${more}`;
+  const cause =
+    `fewer than ${minInSync} in-sync copies work, as in range ${blockedIds[0]}${more}` +
+    tooFewNodesText(cluster, keyspace.view);
   yield { kind: "writesRefused", ...about(name), count: blockedIds.length, cause };
+}
+
+function tooFewNodesText(cluster: ClusterView, view: KeyspaceView): string {
+  const { minInSync = 1 } = view;
+  const { length } = eligibleNodes(cluster, view);
+  if (length >= minInSync) return "";
+  const running = length === 1 ? "1 is" : `${length} are`;
+  return `; writes need ${minInSync} running nodes with a mover, and ${running} available`;
 }
 
 /** Tells whether a range of the keyspace refuses writes, by the same rule as the finding. */
