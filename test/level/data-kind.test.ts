@@ -21,7 +21,7 @@ test.each([
   await world.grant(node);
   const run = async (handler: (context: RequestContext) => Promise<unknown>) =>
     node.run(await world.claim({ key: "apple", operationId: undefined }), handler);
-  const error = { reason: "INVALID", message: expect.stringMatching(REFUSAL) };
+  const error = { reason: "INVALID", message: expect.stringMatching(REFUSAL) as unknown };
   expect(await run((one) => store.put(one, "new"))).toMatchObject({ error });
   expect(await run((one) => store.delete(one))).toMatchObject({ error });
   expect(await run((one) => store.update(one, () => ({ value: "" })))).toMatchObject({ error });

@@ -73,7 +73,7 @@ export class Owners {
     }
   }
 
-  async *pages(piece: Piece, readerId: string): AsyncGenerator<Exported> {
+  async *pages(piece: Piece, readerId: string): AsyncGenerator<Exported, void> {
     if (this.#with.keyspace.dataKind === "local") return yield* this.#pagesAt(piece, readerId);
     // The ranges have moved without their keys. A later page wins, so the owner's come last.
     const isOwner = (id: string): number => Number(id === piece.range.owner?.nodeId);
@@ -110,7 +110,7 @@ export class Owners {
     { range, span }: Piece,
     readerId: string,
     nodeId?: string,
-  ): AsyncGenerator<Exported> {
+  ): AsyncGenerator<Exported, void> {
     let cursor: string | undefined;
     do {
       const reply = await this.ask(range, { kind: "exportPage", span, readerId, cursor }, nodeId);

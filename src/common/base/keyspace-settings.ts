@@ -136,7 +136,7 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     byDefault: 1,
     needs: [COPIES_VERSION, "a minimum of in-sync copies"],
     flag: "--min-in-sync <n>",
-    help: "refuse writes with fewer in-sync copies (initially 2 from 3 replicas on; 2 must state it)",
+    help: "refuse writes with fewer in-sync copies (initially 2 with 3 or more replicas)",
   },
   repairAfterMs: {
     tag: 6,

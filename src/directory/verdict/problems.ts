@@ -366,28 +366,6 @@ export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: r
   return [...all.filter(leads), ...all.filter((one, at) => !leads(one, at))];
 }
 
-/** The reasons of `ExplainRange` whose messages end with a remedy. */
-const WITH_REMEDY = new Set([
-  "awaitingData",
-  "dataUnknown",
-  "dataUntrusted",
-  "noEligibleNode",
-  "noLegalTarget",
-  "parked",
-  "restored",
-  "stateLost",
-]);
-
-/** Divides the explanation of a range into its cause and its remedy. */
-export function causeOf(
-  why: { readonly reason: string; readonly message: string } | undefined,
-): Pick<Finding, "cause" | "remedy"> {
-  if (why === undefined) return { cause: "the cause was not looked up" };
-  const at = WITH_REMEDY.has(why.reason) ? why.message.lastIndexOf("; ") : -1;
-  if (at === -1) return { cause: why.message };
-  return { cause: why.message.slice(0, at), remedy: why.message.slice(at + 2) };
-}
-
 function processName(subject: string): string {
   return subject.startsWith(SERVER_SUBJECT) ? subject : `node ${subject}`;
 }

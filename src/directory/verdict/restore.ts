@@ -3,7 +3,8 @@
  */
 
 import type { RestoreStatus } from "../../common/wire/api.ts";
-import { causeOf, type Finding } from "./problems.ts";
+import type { Finding } from "./problems.ts";
+import { causeOf } from "./range-cause.ts";
 
 export function restoreFindings(
   { awaitedNodeIds, conflict, waitMs }: Omit<RestoreStatus, "header">,

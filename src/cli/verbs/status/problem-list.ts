@@ -10,7 +10,8 @@ import {
   type ServerAnswer,
 } from "../../../directory/verdict/cluster-health.ts";
 import { withFeasibleRemedies } from "../../../directory/verdict/feasible-remedies.ts";
-import { causeOf, type Finding, inOrder, problemsOf } from "../../../directory/verdict/problems.ts";
+import { type Finding, inOrder, problemsOf } from "../../../directory/verdict/problems.ts";
+import { causeOf } from "../../../directory/verdict/range-cause.ts";
 import { restoreFindings } from "../../../directory/verdict/restore.ts";
 import type { Problem } from "../../../common/wire/api.ts";
 import { durationToText } from "../../render/duration.ts";

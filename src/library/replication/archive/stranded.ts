@@ -5,7 +5,6 @@
  */
 
 import { bytesToHex, compareBytes } from "../../../common/base/bytes.ts";
-import { KEY_BYTES_MAX } from "../../../common/wire/limits.ts";
 import type { MoverContext } from "../ports.ts";
 import { namespaceOf, type RangeMover } from "../range-mover.ts";
 import { PAGE_BYTES, remainingKey } from "../store/reading.ts";
@@ -16,9 +15,7 @@ export async function strandedPage(
   store: RangeMover,
   { cursor, keyspace, span }: ExportPage,
 ): Promise<Exported> {
-  const first = { startKey: span.startKey.subarray(0, KEY_BYTES_MAX), endKey: undefined };
-  const request = { keyspace, span: first, pageSize: 1 };
-  const { ranges } = await client.directory.listRanges(request, { signal });
+  const { ranges } = await client.directory.listRanges({ keyspace, pageSize: 1 }, { signal });
   const namespace = namespaceOf({ keyspace, epochFloor: ranges[0]?.epochFloor });
   const startKey = cursor === undefined ? span.startKey : Buffer.from(cursor, "hex");
   if (compareBytes(startKey, span.startKey) < 0) throw new Error("the cursor is not of this span");

@@ -20,7 +20,8 @@ import { isRebuilding, missingReports, restoreBlock } from "../../../machine/sha
 import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
-import { causeOf, type Finding } from "../../../verdict/problems.ts";
+import type { Finding } from "../../../verdict/problems.ts";
+import { causeOf } from "../../../verdict/range-cause.ts";
 import { explanationOf } from "../ranges/placement.ts";
 import { drainsWithoutRoom } from "./disk-findings.ts";
 

@@ -1,13 +1,13 @@
 // The default minimum of in-sync copies: at creation, after an update, and in the verdict.
 import { expect, test } from "vitest";
-import { backupOf, restore } from "../backup/support.ts";
-import { STOPPED } from "../backup/operator.ts";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import type * as api from "../../src/common/wire/api.ts";
-import { requestId, SHORT_LEASES, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
-import { MoverWorld } from "./world.ts";
+import { backupOf, restore } from "../../backup/support.ts";
+import { STOPPED } from "../../backup/operator.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import { requestId, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../there.ts";
+import { MoverWorld } from "../world.ts";
 
 type Client = MoverWorld["cadastre"]["client"];
 
@@ -69,7 +69,7 @@ test("three replicas with a minimum of 1 keep it, and the verdict says how to ra
   expect((await recordOf(client)).pendingMinInSync).toBeUndefined();
   expect(await problemOf(client, "minInSyncLow")).toMatchObject({
     severity: "notice",
-    remedy: expect.stringContaining("`cadastre keyspace update kv --min-in-sync 2`"),
+    remedy: expect.stringContaining("`cadastre keyspace update kv --min-in-sync 2`") as unknown,
   });
   await client.keyspaces.updateKeyspace({ keyspace: "kv", minInSync: 2 });
   expect(await problemOf(client, "minInSyncLow")).toBeUndefined();
