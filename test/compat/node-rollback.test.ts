@@ -114,6 +114,30 @@ test.each(RECORDED)("node data goes back to %s with its id and epochs", async (r
   await back.close();
 });
 
+test("0.6.0 keeps the lineage of node data that remembers generations and purges", async () => {
+  const [dir, lineage] = [freshFolder(), "1".repeat(32)];
+  const record = {
+    lineage,
+    unproven: [],
+    seen: undefined,
+    generations: [{ generation: 1, generationId: "2".repeat(32), lineage }],
+    purges: [{ keyspace: "kv", epochFloor: 0 as Epoch, upTo: 9 as Epoch }],
+  };
+  const data = await nodeData.openNodeData(dir);
+  await data.lineage?.write(record);
+  await data.close();
+  const again = await nodeData.openNodeData(dir);
+  expect(again.lineage?.stored).toEqual(record);
+  await again.close();
+  const back = await openNodeDataWith("0.6.0", dir);
+  expect(back.lineage?.stored?.lineage).toBe(lineage);
+  await back.noteStore?.(7);
+  await back.close();
+  const forth = await nodeData.openNodeData(dir);
+  expect(forth.lineage?.stored?.lineage).toBe(lineage);
+  await forth.close();
+});
+
 test.each(RECORDED)("%s opens node data that records its clusters", async (release) => {
   const dir = freshFolder();
   const data = await nodeData.openNodeData(dir);

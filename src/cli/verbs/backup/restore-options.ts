@@ -56,7 +56,7 @@ export function addRebuildOptions(command: Command): Command {
 export function addResumeOptions(command: Command): Command {
   return addStoppedOption(command).option(
     "--accept-data-loss",
-    "grant ranges with local data without waiting for every node's epochs; an older copy may win",
+    "give ranges with local data to the newest copies on the running nodes; they may be stale",
   );
 }
 

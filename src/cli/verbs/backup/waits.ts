@@ -1,12 +1,14 @@
 // `cadastre backup status` and `backup resume`: what a restored or recovered cluster waits for
 // before it grants ranges, and the operator's statements that end those waits.
 import { restoreFindings } from "../../../directory/verdict/restore.ts";
-import type { RestoreStatus } from "../../../common/wire/rpcs/cluster/backups.ts";
+import { LAST_CALL_MS, type RestoreStatus } from "../../../common/wire/rpcs/cluster/backups.ts";
 import type { CliContext } from "../../context.ts";
 import { usageError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { choicesOf, type ResumeFlags } from "./restore-options.ts";
+
+const LOOK_MS = 500;
 
 export async function showWaits(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
@@ -25,13 +27,37 @@ export async function resume(
     throw usageError("no wait was named", "add --owners-stopped, --accept-data-loss or --overrule");
   }
   await withConnection(world, context, async ({ client }, call) => {
+    if (acceptDataLoss)
+      await hearRunningNodes(world, context, () => client.cluster.getRestoreStatus({}, call));
     const request = { acceptDataLoss, ownersStopped, overruledNodeIds };
     print(context, await client.cluster.resumeGrants(request, call), overruledNodeIds);
   });
 }
 
+/** A node that has just started may have the newest copy, and must not lose by a second. */
+async function hearRunningNodes(
+  world: VerbWorld,
+  context: CliContext,
+  read: () => Promise<RestoreStatus>,
+): Promise<void> {
+  let count = (await read()).awaitedNodeIds.length;
+  if (count > 0) context.note(`waiting ${durationToText(LAST_CALL_MS)} for nodes that are running`);
+  for (let quietMs = 0; count > 0 && quietMs < LAST_CALL_MS;) {
+    await world.sleep(LOOK_MS);
+    const { length } = (await read()).awaitedNodeIds;
+    [count, quietMs] = [length, length < count ? 0 : quietMs + LOOK_MS];
+  }
+}
+
 function print(context: CliContext, status: RestoreStatus, overruled?: readonly string[]): void {
-  const { awaitedNodeIds, conflict, header, waitMs, witnessNodeIds = [] } = status;
+  const {
+    acceptedLosses = [],
+    awaitedNodeIds,
+    conflict,
+    header,
+    waitMs,
+    witnessNodeIds = [],
+  } = status;
   const { generation } = header;
   const waits = waitLines(status);
   if (witnessNodeIds.length > 0) {
@@ -45,6 +71,9 @@ function print(context: CliContext, status: RestoreStatus, overruled?: readonly 
     generation === 0 && waits.length === 0 && overruled === undefined
       ? "This cluster was never restored or recovered."
       : `Generation ${generation}. ${verdict}`;
+  const indented = (line: string): string => `  ${line}`;
+  const losses =
+    acceptedLosses.length === 0 ? [] : ["Accepted losses:", ...acceptedLosses.map(indented)];
   context.print({
     json: () => ({
       generation,
@@ -52,8 +81,9 @@ function print(context: CliContext, status: RestoreStatus, overruled?: readonly 
       awaitedNodeIds,
       conflict: conflict === "" ? null : conflict,
       ...(witnessNodeIds.length > 0 && { witnessNodeIds }),
+      ...(acceptedLosses.length > 0 && { acceptedLosses }),
     }),
-    text: () => [summary, ...waits.map((line) => `  ${line}`)].join("\n"),
+    text: () => [summary, ...waits.map(indented), ...losses].join("\n"),
   });
 }
 

@@ -119,7 +119,12 @@ export interface RestoreStatus {
   readonly conflict: string;
   /** The nodes whose epochs prove that the cluster has lost state. Absent: there are none. */
   readonly witnessNodeIds?: readonly string[] | undefined;
+  /** For people: the copies that an accepted loss has taken. Absent: there are none. */
+  readonly acceptedLosses?: readonly string[] | undefined;
 }
+
+/** An accepted loss gives up on the missing nodes once none has reported for so long. */
+export const LAST_CALL_MS = 10_000;
 
 const restoreStatus: Codec<RestoreStatus> = message({
   header,
@@ -127,6 +132,7 @@ const restoreStatus: Codec<RestoreStatus> = message({
   awaitedNodeIds: list(name),
   conflict: string,
   witnessNodeIds: optional(list(name)),
+  acceptedLosses: optional(list(string)),
 });
 
 export const getRestoreStatus: Rpc<"cluster", object, RestoreStatus> = unary(

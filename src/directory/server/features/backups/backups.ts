@@ -9,6 +9,7 @@ import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { queryShards } from "../../calls/every-shard.ts";
 import { overrule, witnessIds } from "../lineage/witnesses.ts";
+import { lossLines } from "./accepted-losses.ts";
 import { generationUsedText } from "./phrases.ts";
 import { RESTORE_WAITS } from "./waits.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
@@ -33,6 +34,8 @@ export const getRestoreStatus: Handler<"getRestoreStatus"> = async (groups, _req
   if (!read.ok) return read;
   const witnesses = await witnessIds(groups, { withOverruled: false }, context);
   if (!witnesses.ok) return witnesses;
+  const losses = await lossLines(groups, context);
+  if (!losses.ok) return losses;
   const waits = read.value;
   const [worst] = waits
     .flatMap(({ foreign }) => foreign ?? [])
@@ -43,6 +46,7 @@ export const getRestoreStatus: Handler<"getRestoreStatus"> = async (groups, _req
     awaitedNodeIds: [...new Set(waits.flatMap(({ awaited }) => awaited))].toSorted(compareStrings),
     conflict: worst ? generationUsedText(`storage node ${worst.nodeId}`, worst.epoch) : "",
     ...(witnesses.value.length > 0 && { witnessNodeIds: witnesses.value }),
+    ...(losses.value.length > 0 && { acceptedLosses: losses.value }),
   });
 };
 
