@@ -141,7 +141,7 @@ test("the next best copy takes the place of a winner that is removed", async () 
   expect(await site.append("3")).toBe("13");
 });
 
-test("a deleted keyspace comes back, although its name was used again", async () => {
+test("a deleted keyspace whose name was used again comes back on the operator's word", async () => {
   const site = await new Site().start("a");
   await site.make();
   await site.append("1");
@@ -151,6 +151,10 @@ test("a deleted keyspace comes back, although its name was used again", async ()
   await give(site, 0, "b");
   expect(await site.append("2")).toBe("2");
   await restore(site.cluster, backup, STOPPED);
+  await site.pass(20_000);
+  expect(await owners(site)).toEqual([":-"]);
+  const overruling = { ...STOPPED, acceptDataLoss: false, overruledNodeIds: ["b"] };
+  await site.run(site.client.cluster.resumeGrants(overruling));
   expect(await site.append("3")).toBe("13");
 });
 

@@ -33,7 +33,7 @@ import { isBeingDeleted } from "./splits.ts";
 export interface RestoreChoices {
   /** No storage node serves under a lease of the old cluster any more. */
   readonly ownersStopped: boolean;
-  /** Ranges with local data do not wait for the nodes' epochs. */
+  /** Ranges with local data wait only for the epochs of the nodes that are running. */
   readonly acceptDataLoss: boolean;
   /** Nodes to wait for beside those that the saved state knows. */
   readonly waitForNodes: readonly string[];
@@ -157,7 +157,7 @@ function resetOf(
     lastKeyspaceId: root.lastKeyspaceId,
     // The keyspaces' durations may have been raised since the backup.
     grantsAtMs: next.ownersStopped ? (next.runningLeasesMs ?? 0) : LEASE_MS_MAX,
-    awaitedNodeIds: next.acceptDataLoss ? [] : next.waitForNodes,
+    awaitedNodeIds: next.waitForNodes,
     acceptsLoss: next.acceptDataLoss,
     lostKeyspaceIds,
     recordedTerms(keyspaceId) {

@@ -141,7 +141,10 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `server ${subject} is behind`,
     "if it does not catch up, check its disk and its network",
   ],
-  stateLost: () => ["critical", "the servers have gone back in time", "restore a backup"],
+  stateLost: ({ subject }) =>
+    subject === "servers"
+      ? ["critical", "the servers have gone back in time", "restore a backup"]
+      : ["critical", `a deleted keyspace ${subject} has come back`, "see `cadastre status`"],
   foreignData: ({ subject }) => [
     "warning",
     `node ${subject} has the data of another cluster`,

@@ -7,6 +7,7 @@ import type { ClusterRecord } from "../../machine/root/types.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import type { ClusterServers } from "../groups/cluster-servers.ts";
 import type { Duty } from "../groups/duty-runner.ts";
+import { lastCall } from "./backups/accepted-losses.ts";
 import {
   addressReporter,
   clusterFounder,
@@ -47,6 +48,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     versionRaiser(groups),
     lineageFounder(groups),
     witnessRelay(groups),
+    lastCall(groups),
     holdPoll(groups),
     expireAfterMs === undefined ? nodeForgetting(groups) : nodeExpiry(groups, expireAfterMs),
     splitter(groups),
