@@ -298,6 +298,13 @@ groups:
         annotations:
           summary: "{{ $value }} copies of {{ $labels.subject }} are missing."
           runbook: docs/operate/runbook.md#cadastrecopiesmissing
+      - alert: CadastreCopyAwaited
+        expr: max by (job, subject) (cadastre_problems{kind="copyAwaited"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests wait for the copies on storage node {{ $labels.subject }}."
+          runbook: docs/operate/runbook.md#cadastrecopyawaited
       - alert: CadastreWritesRefused
         expr: max by (job, subject) (cadastre_problems{kind="writesRefused"})
         for: 1m

@@ -27,9 +27,8 @@ test.each([
   await site.pass(40_000);
   const { exitCode, stdout } = await site.cli("node remove b --accept-data-loss --yes");
   expect(exitCode).toBe(0);
-  expect(stdout).toMatch(
-    /Falling back in 1 range \(\S+\): the copy on a, which may lack the writes of the last 4\d(\.\d)?s\./,
-  );
+  expect(stdout).toMatch(/Falling back in 1 range \(\S+\): the copy on a, which may lack/);
+  expect(stdout).toMatch(/the writes of the last 4\d(\.\d)?s\./);
   await site.untilRead("first");
   await site.pass(120_000);
   expect(await values(site)).toEqual(new Set(["first"]));

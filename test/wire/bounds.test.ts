@@ -46,6 +46,8 @@ const VALID: Readonly<Record<string, Plain>> = {
   reverseMove: { moveId: "57" },
   canStop: { nodeIds: ["node-a"] },
   acceptStore: { nodeId: "node-a" },
+  previewLoss: { nodeId: "node-a" },
+  logStorePosition: { owner },
   checkIn: { owner, address: "10.0.0.1:7001" },
   getCopy: copy,
   reportCopies: { owner, reports: [copyReport] },

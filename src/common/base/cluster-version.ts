@@ -1,7 +1,6 @@
 /**
- * Cluster versions (law 37). The root records one for the cluster, and raises it when every server
- * supports the next. Until then no server writes a command or snapshot that the others cannot read.
- *   1  the first release
+ * Cluster versions (law 37). The root raises the cluster's when every server supports the next.
+ * Until then no server writes a command or snapshot that the others cannot read. After the first:
  *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
  *   4  in-sync minimums, owners that step down, data checks, purges, restore by position, packing

@@ -74,6 +74,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["NodeSilent", problem("nodeSilent")],
   ["NodeDown", problem("nodeDown")],
   ["NodeUnready", problem("nodeUnready")],
+  ["CopyAwaited", problem("copyAwaited")],
   ["FlushFails", problem("flushFails")],
   ["NodesCrashing", problem("releaseSuspect")],
   ["NodesCrashing", problem("rangeSuspect")],

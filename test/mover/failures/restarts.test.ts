@@ -178,7 +178,7 @@ test("a replica that is rolled back while its range is idle gets the differing k
   expect([world.keysSentTo("c"), world.resetsOf("c")]).toEqual([["big7"], 0]);
 });
 
-test("a copy whose deletion was ordered is kept if it has become the last one", async () => {
+test("a copy whose deletion was ordered is served if it has become the last one", async () => {
   const world = await MoverWorld.start("ab");
   await world.append("apple", "1");
   const move = await world.startMove("b", { settleMs: 500 });
@@ -188,9 +188,10 @@ test("a copy whose deletion was ordered is kept if it has become the last one", 
   await world.kill("b");
   await world.pass(15_000);
   await world.cadastre.client.ownership.removeNode({ nodeId: "b", acceptDataLoss: true });
-  (await world.start("a")).on("warning", () => {});
-  await world.until(() => world.contents("a")["apple"] === undefined);
-  expect(await world.findings()).toEqual(["a keptCopy"]);
+  await world.grant(await world.start("a"));
+  await world.pass(15_000);
+  expect(await world.read("apple")).toEqual({ nodeId: "a", value: "1" });
+  expect(await world.findings()).toEqual([]);
 });
 
 test("a deleted copy that an old image brings back is reported, and never served", async () => {

@@ -108,6 +108,9 @@ export function lineageSamples({ header, name }: Words) {
       lineage,
       isAdmitted: fc.boolean(),
       isAdopted: maybe(fc.constant(true)),
+      storePosition: maybe(
+        fc.record({ incarnation: whole(1, 99), position: whole(0, 99), isFinal: fc.boolean() }),
+      ),
     }),
   };
   return {

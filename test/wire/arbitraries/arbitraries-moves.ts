@@ -97,12 +97,23 @@ export function checkSamples({ group, header, name, span }: Words) {
     firstRangeId: name,
     message: line,
   });
+  const fallback = fc.record({
+    nodeId: orNone(name),
+    isRunning: fc.boolean(),
+    rangeCount: count,
+    rangeIds: some(name),
+    ageMs: orNone(count),
+  });
   return {
     startCheck: { ...check, request: fc.record({ group, data: flag }) },
     getCheck: check,
     acceptStore: {
       request: fc.record({ group, nodeId: name, dryRun: flag }),
       answer: fc.record({ header, storeId: orNone(name) }),
+    },
+    previewLoss: {
+      request: fc.record({ group, nodeId: name, rangeIds: some(name) }),
+      answer: fc.record({ header, fallbacks: some(fallback) }),
     },
     canStop: {
       request: fc.record({ nodeIds: some(name) }),
@@ -173,8 +184,13 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         emptyRangeIds: nodeIds,
         unacceptedStoreId: orNone(name),
         room: orNone(room),
+        awaitedCopies: orNone(some(fc.record({ keyspace: name, nodeId: name, rangeCount: group }))),
       }),
       answer: fc.record({ header, deletions, checkId: id, protocol, ...news }),
+    },
+    logStorePosition: {
+      request: fc.record({ owner, position: count, isFinal: fc.boolean() }),
+      answer: fc.record({ header, isLogged: fc.boolean(), pauseMs: count }),
     },
     getCopy: {
       request: fc.record({ ...copy, group }),

@@ -164,7 +164,7 @@ async function removeNode(
 ): Promise<void> {
   if (acceptDataLoss && !yes) {
     throw new CliError({
-      message: `ranges whose data only ${nodeId} has would fall back on an older copy, or start empty`,
+      message: `ranges whose data only ${nodeId} has would get an older copy, or start empty`,
       remedy: "add --yes if that data is permanently lost",
       exit: EXIT.conflict,
     });

@@ -7,28 +7,12 @@ import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts
 import { COPIES_VERSION, OWN_TOOL_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { NodeRoom } from "../../base/room.ts";
 import type { Span } from "../../base/span.ts";
-import {
-  ADDRESS_CHARS_MAX,
-  HOLDINGS_MAX,
-  ITEMS_MAX,
-  PROBES_MAX,
-  WHY_CHARS_MAX,
-} from "../limits.ts";
+import { ADDRESS_CHARS_MAX, ITEMS_MAX, PROBES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { enumOf, flag, text, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
-import {
-  address,
-  type Header,
-  header,
-  type HeaderAnswer,
-  headerAnswer,
-  name,
-  type Owner,
-  owner,
-  span,
-} from "./common.ts";
+import { address, type Header, header, name, type Owner, owner, span } from "./common.ts";
 import {
   type CopyProgress,
   copyProgress,
@@ -351,55 +335,5 @@ export const reportCopies: Rpc<"moves", ReportCopiesRequest, ReportCopiesAnswer>
       reports: list(copyReport, { min: 1, max: ITEMS_MAX }),
     }),
     answer: message({ header, refused: list(copyRefusal) }),
-  },
-);
-
-export interface Holding {
-  readonly keyspace: string;
-  readonly span: Span;
-  readonly epoch: Epoch;
-}
-
-/** What a node has found out about the data of the copy on `nodeId`. */
-export interface DataFinding extends Holding {
-  readonly kind: "dataDiffers" | "dataUnchecked" | "keptCopy";
-  readonly nodeId: string;
-  readonly rangeId?: string | undefined;
-}
-
-const dataFinding: Codec<DataFinding> = message({
-  kind: word("dataDiffers", "dataUnchecked", "keptCopy"),
-  nodeId: name,
-  keyspace: name,
-  span,
-  rangeId: optional(name),
-  epoch: uint64(),
-});
-
-export interface ReportHoldingsRequest {
-  readonly owner: Owner;
-  readonly group: GroupId;
-  readonly checkId: Revision;
-  readonly holdings: readonly Holding[];
-  readonly findings?: readonly DataFinding[] | undefined;
-}
-
-/** Answers the `checkId` of a check-in. */
-export const reportHoldings: Rpc<"moves", ReportHoldingsRequest, HeaderAnswer> = unary(
-  "moves",
-  "ReportHoldings",
-  {
-    ...IN_GROUP,
-    role: "node",
-    retry: "idempotent",
-    onSplit: "byCaller",
-    request: message({
-      owner,
-      group: uint32(),
-      checkId: uint64({ min: 1 }),
-      holdings: list(message({ keyspace: name, span, epoch: uint64() }), { max: HOLDINGS_MAX }),
-      findings: optional(list(dataFinding, { max: ITEMS_MAX })),
-    }),
-    answer: headerAnswer,
   },
 );

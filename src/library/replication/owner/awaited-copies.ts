@@ -4,8 +4,10 @@
 
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { AwaitedCopies } from "../../../common/wire/api.ts";
-import { PROBES_MAX } from "../../../common/wire/limits.ts";
 import type { ReplicatedRange } from "./replicated-range.ts";
+
+/** A check-in takes no more. */
+const LISTED_MAX = 64;
 
 export class AwaitedCopiesCensus {
   #lastNames: ReadonlySet<string> = new Set();
@@ -22,7 +24,7 @@ export class AwaitedCopiesCensus {
     }
     const lasting = [...found].flatMap(([name, one]) => (this.#lastNames.has(name) ? one : []));
     this.#lastNames = new Set(found.keys());
-    return lasting.length === 0 ? undefined : lasting.slice(0, PROBES_MAX);
+    return lasting.length === 0 ? undefined : lasting.slice(0, LISTED_MAX);
   }
 }
 

@@ -141,6 +141,7 @@ const ROWS: readonly Row[] = [
   ["startCheck", { group }],
   ["getCheck", { group }],
   ["acceptStore", { group, nodeId: "a" }],
+  ["previewLoss", { group, nodeId: "a", rangeIds: [] }],
   ["reportHoldings", own({ checkId: 1, holdings: [] })],
   ["startMove", ({ left }) => ({ group, ...expected(left), toNodeId: "a" })],
   ["getMove", { group, moveId: 1 }, NOT_FOUND],

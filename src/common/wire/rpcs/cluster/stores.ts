@@ -1,16 +1,27 @@
 /**
- * What the cluster knows of the storage nodes' stores: how far each has got, and which old copies
- * a loss can fall back on (proto/cadastre/v1/moves.proto).
+ * What the cluster knows of the storage nodes' stores: how far each has got, what it holds, and
+ * which old copies a loss can fall back on (proto/cadastre/v1/moves.proto).
  */
 
-import type { GroupId, Incarnation } from "../../../base/brands.ts";
+import type { Epoch, GroupId, Incarnation, Revision } from "../../../base/brands.ts";
 import { DURABILITY_VERSION } from "../../../base/cluster-version.ts";
-import { ITEMS_MAX } from "../../limits.ts";
+import type { Span } from "../../../base/span.ts";
+import { HOLDINGS_MAX, ITEMS_MAX } from "../../limits.ts";
 import { type Codec, optional, present } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
-import { bool, uint32, uint64 } from "../../protobuf/scalars.ts";
+import { bool, uint32, uint64, word } from "../../protobuf/scalars.ts";
 import { type Rpc, unary } from "../../rpc.ts";
-import { type Header, header, name, type Owner, owner } from "../common.ts";
+import {
+  type Header,
+  header,
+  type HeaderAnswer,
+  headerAnswer,
+  name,
+  type Owner,
+  owner,
+  span,
+} from "../common.ts";
+import { IN_GROUP } from "../copies.ts";
 
 /** A counter that a node raises in its store after writes, and then logs. */
 export interface StorePosition {
@@ -100,5 +111,55 @@ export const previewLoss: Rpc<"moves", PreviewLossRequest, PreviewLossAnswer> = 
         }),
       ),
     }),
+  },
+);
+
+export interface Holding {
+  readonly keyspace: string;
+  readonly span: Span;
+  readonly epoch: Epoch;
+}
+
+/** What a node has found out about the data of the copy on `nodeId`. */
+export interface DataFinding extends Holding {
+  readonly kind: "dataDiffers" | "dataUnchecked" | "keptCopy";
+  readonly nodeId: string;
+  readonly rangeId?: string | undefined;
+}
+
+const dataFinding: Codec<DataFinding> = message({
+  kind: word("dataDiffers", "dataUnchecked", "keptCopy"),
+  nodeId: name,
+  keyspace: name,
+  span,
+  rangeId: optional(name),
+  epoch: uint64(),
+});
+
+export interface ReportHoldingsRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly checkId: Revision;
+  readonly holdings: readonly Holding[];
+  readonly findings?: readonly DataFinding[] | undefined;
+}
+
+/** Answers the `checkId` of a check-in. */
+export const reportHoldings: Rpc<"moves", ReportHoldingsRequest, HeaderAnswer> = unary(
+  "moves",
+  "ReportHoldings",
+  {
+    ...IN_GROUP,
+    role: "node",
+    retry: "idempotent",
+    onSplit: "byCaller",
+    request: message({
+      owner,
+      group: uint32(),
+      checkId: uint64({ min: 1 }),
+      holdings: list(message({ keyspace: name, span, epoch: uint64() }), { max: HOLDINGS_MAX }),
+      findings: optional(list(dataFinding, { max: ITEMS_MAX })),
+    }),
+    answer: headerAnswer,
   },
 );
