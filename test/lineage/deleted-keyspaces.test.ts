@@ -79,7 +79,7 @@ test("a restore undoes a deletion if the later keyspace was never written", asyn
   await site.untilHealthy();
 });
 
-test("a node that comes late with a later keyspace stops a rebuild", async () => {
+test.each(["ab", "ba"])("a late node with a later keyspace stops rebuilds by %s", async (order) => {
   const site = await Site.filled("a");
   await site.kill();
   site.start("b");
@@ -91,6 +91,19 @@ test("a node that comes late with a later keyspace stops a rebuild", async () =>
   await site.untilRead("first");
   site.start("b");
   await site.until(async () => (await site.verdict()).kinds.includes("stateLost kv"));
+  // The deleted keyspace has the higher epochs by now.
+  await site.kill();
+  await site.rebuild(["a", "b"], { generation: 2 });
+  for (const id of order) {
+    site.start(id);
+    await site.pass(10_000);
+  }
+  expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
+  expect((await site.verdict()).kinds).toContain("stateLost kv");
+  await site.kill();
+  await site.rebuild(["b"], { generation: 3 });
+  site.start("b");
+  await site.untilRead("second");
 });
 
 /** Node c has missed the purge, and still has every key. */

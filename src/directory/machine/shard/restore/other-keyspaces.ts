@@ -4,6 +4,7 @@
  */
 
 import { type Epoch, generationOf, type Revision } from "../../../../common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import type { Keyspace, ShardState } from "../state.ts";
 import { type Claim, claimsOf } from "./claims.ts";
 import { canTakeFloor, type SpanClaim } from "./holders.ts";
@@ -16,15 +17,41 @@ export function laterKeyspaceWitnesses(
   version: number,
 ): Witness[] {
   const keyspaces = new Map(state.keyspaces.toValues().map((one) => [one.terms.name, one]));
-  const highest = new Map<string, Claim>();
-  for (const { claim, name } of reported) {
+  const found = new Map<string, Witness>();
+  for (const [name, own] of Map.groupBy(reported, (one) => one.name)) {
     const keyspace = keyspaces.get(name);
-    if (keyspace === undefined || claim.epoch <= (highest.get(name)?.epoch ?? 0)) continue;
-    if (hasWrites(claim) && isOfLaterKeyspace(state, keyspace, claim)) highest.set(name, claim);
+    const claims = own.map(({ claim }) => claim).filter((claim) => counts(state, name, claim));
+    const later = claims.filter((claim) => keyspace && isOfLaterKeyspace(state, keyspace, claim));
+    for (const { epoch, nodeId } of [...later, ...overtaken(state, name, claims)].filter(
+      hasWrites,
+    )) {
+      const key = `${nodeId} ${name}`;
+      if (epoch > (found.get(key)?.epoch ?? 0))
+        found.set(key, deletionWitness({ nodeId, keyspace: name, epoch }, version));
+    }
   }
-  return [...highest]
-    .map(([keyspace, { epoch, nodeId }]) => deletionWitness({ nodeId, keyspace, epoch }, version))
-    .filter((witness) => witnessesOf(state).isNews(witness));
+  return [...found.values()].filter((witness) => witnessesOf(state).isNews(witness));
+}
+
+/** The claim has a floor, is of an earlier generation, and was not deleted on purpose. */
+function counts(state: ShardState, name: string, { epoch, epochFloor }: Claim): boolean {
+  const isOld = generationOf(epoch as number as Revision) < state.generation;
+  return isOld && epochFloor !== undefined && epoch > claimsOf(state).historyOf(name).deletedUpTo;
+}
+
+/**
+ * A name that the backup lacks goes to the data with the highest epoch. That is a deleted keyspace
+ * if an earlier restore has served it. Returns the claims of later ones, whichever came first.
+ */
+function overtaken(state: ShardState, name: string, claims: readonly Claim[]): Claim[] {
+  const tables = claimsOf(state);
+  const { isInBackup, newest } = tables.historyOf(name);
+  const [top] = [...claims, ...(newest ? [newest] : [])].toSorted((a, b) => b.epoch - a.epoch);
+  if (isInBackup || top?.epochFloor === undefined) return [];
+  const floor = top.epochFloor;
+  const filed = floor < (newest?.epochFloor ?? 0) ? tables.within(name, WHOLE_SPAN) : [];
+  const all = [...claims, ...filed.flatMap((segment) => segment.claims)];
+  return all.filter(({ epochFloor = 0 }) => epochFloor > floor);
 }
 
 /**
@@ -36,11 +63,9 @@ function hasWrites({ kind, position }: Claim): boolean {
 }
 
 function isOfLaterKeyspace(state: ShardState, keyspace: Keyspace, claim: Claim): boolean {
-  const { epoch, epochFloor = keyspace.epochFloor } = claim;
+  const { epoch, epochFloor } = claim;
   if (epochFloor === keyspace.epochFloor || keyspace.isClosed) return false;
-  if (generationOf(epoch as number as Revision) >= state.generation) return false;
-  const { deletedUpTo, isInBackup, newest } = claimsOf(state).historyOf(keyspace.terms.name);
-  if (epoch <= deletedUpTo) return false;
+  const { isInBackup, newest } = claimsOf(state).historyOf(keyspace.terms.name);
   if (isInBackup) return true;
   // A keyspace that was created since follows the newest data, until its first grant.
   const isNewest = epoch >= (newest?.epoch ?? (0 as Epoch));

@@ -71,11 +71,12 @@ export function deletedKeyspaceFindings(shard: ShardState): Finding[] {
       kind: "stateLost",
       subject: keyspace,
       cause:
-        `the map has a keyspace ${keyspace} that was deleted: it was purged, or written again ` +
-        `as a later keyspace, on ${named(nodeIds)}; so its grants, moves and deletions have stopped`,
+        `the map has a keyspace ${keyspace} that was deleted: it was purged, or written again as ` +
+        `a later keyspace, on ${named(nodeIds)}; so its grants, moves and deletions have stopped`,
       remedy:
-        `to keep the deletion and serve the later data, restore a newer backup or run ` +
-        `\`${rebuild}\` with all nodes; to serve what is left of the deleted keyspace, run ` +
+        "to keep the deletion and serve the later data, restore a newer backup or run " +
+        `\`${rebuild}\`, without any node that has served the deleted keyspace since; to serve ` +
+        "what is left of that one, run " +
         `\`cadastre backup resume ${overruling.join(" ")}\``,
     };
   });
