@@ -170,3 +170,26 @@ test("a receiver that accepts at the last moment keeps the range", async () => {
   expect((await movesOf(site))[0]).toMatchObject({ step: "done", reason: "" });
   expect([site.served("b"), await values(site)]).toEqual([1, new Set(["first"])]);
 });
+
+test.each([1_000, 8_500])(
+  "a shard split keeps the old copy and its age (%i ms)",
+  async (afterMs) => {
+    const keyspace = { kind: "range", partitions: undefined, splitAt: ["key-2"] };
+    const site = await Site.filled("a", { keyspace });
+    site.start("b");
+    await site.until(async () => (await site.verdict()).kinds.length === 0 && !!site.node("b"));
+    await site.cli("balancer pause");
+    const { ranges } = await site.call((one) => one.directory.listRanges({ keyspace: "kv" }));
+    await site.cli(`move start ${there(ranges[1]).descriptor.rangeId} --to b`);
+    await site.until(async () => site.served("b") > 0);
+    await site.pass(afterMs);
+    await site.kill("b");
+    await site.pass(80_000);
+    expect(await site.cli("shard split --keyspace kv --at key-2 --wait --yes")).toMatchObject({
+      exitCode: 0,
+    });
+    const { stdout } = await site.cli("node remove b --accept-data-loss --yes");
+    expect(stdout).toMatch(/the copy on a, which may lack the writes of the last 1m [23]\ds/);
+    await site.untilRead("first");
+  },
+);
