@@ -141,7 +141,7 @@ export class Churn {
     const { directory, keyspaces, ownership } = this.#app.client;
     const replicas = data === "local" ? 2 : 1;
     const terms = { kind: "range", splitAt: ["m"], leaseMs: LEASE_MS, data, replicas } as const;
-    await this.#app.ensureKeyspace(keyspace, terms);
+    await this.#app.ensureKeyspace(keyspace, { ...terms, minInSync: 1 });
     const watched = drain(this.#routed.client.watch({ keyspace })).catch(() => {});
     for (const from of [this.#app, this.#routed]) {
       const routes = await from.routes(keyspace);

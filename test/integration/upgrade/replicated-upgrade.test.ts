@@ -12,7 +12,9 @@ import type { Verbs } from "../../kit/processes/verbs.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../../compat/replicated/nodes.ts";
 
-const SETTINGS = "--kind hash --partitions 3 --placement auto --replicas 3 --lease 5s";
+/** The default minimum needs cluster version 4, and nodes that keep it. */
+const SETTINGS =
+  "--kind hash --partitions 3 --placement auto --replicas 3 --min-in-sync 1 --lease 5s";
 const RAISE_MINIMUM = `keyspace update ${KEYSPACE} --min-in-sync 2`;
 
 const upgraded = new Set<number>();
