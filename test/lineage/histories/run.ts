@@ -105,6 +105,10 @@ class HistoryRun {
         return this.take(["wait", "15"]);
       }
       const asksForRebuild = problems.some(({ remedy }) => remedy.includes("cluster rebuild"));
+      // A node on a new machine cannot join while its id is bound to the old one.
+      for (const id of NODE_IDS.filter((one) => !this.#runningIds.includes(one)))
+        if (problems.some(({ remedy }) => remedy.includes(`\`cadastre node remove ${id}\``)))
+          await this.#cli(`node remove ${id}`);
       // A rebuild cannot help twice.
       if (round > 0) await this.take([asksForRebuild && round % 4 === 1 ? "rebuild" : "accept"]);
     }
@@ -115,6 +119,10 @@ class HistoryRun {
     const { problems, verdict } = await this.#site.verdict();
     return [
       `the verdict is ${verdict}`,
+      ...NODE_IDS.map((id) => {
+        const values = KEYS.map((key) => this.#holdingsOf(key).get(id)?.join("+") || "-");
+        return `the store of ${id} has ${values.join(" ")}`;
+      }),
       ...problems.map(({ cause, remedy, summary }) => `${summary}: ${cause}; ${remedy}`),
       ...[...new Set(this.#site.said)].slice(-6),
     ];
@@ -270,7 +278,14 @@ class HistoryRun {
   async #accept(): Promise<void> {
     const { problems } = await this.#site.verdict();
     const offered = problems.flatMap(({ remedy }) => [...remedy.matchAll(LOSS_COMMAND)]);
-    for (const command of new Set(offered.map(([, line = ""]) => line))) {
+    const commands = new Set(offered.map(([, line = ""]) => line));
+    // This remedy leaves the choice of the node to the operator.
+    if (problems.some(({ remedy }) => remedy.includes("`cadastre node re-onboard`"))) {
+      const { ranges } = await this.#site.call((client) => client.directory.listRanges({ keyspace: "kv" }));
+      const rangeId = ranges.find(({ descriptor }) => !descriptor.owner)?.descriptor.rangeId;
+      commands.add(`node re-onboard ${this.#runningIds[0]} --range ${rangeId}`);
+    }
+    for (const command of commands) {
       if (command.includes("--overrule")) this.#oracle.noteOverruling();
       else this.#oracle.noteAcceptance(this.#unservedKeys, this.#runningIds);
       const needsYes = command.startsWith("node ") && !command.includes("--yes");
