@@ -1,4 +1,4 @@
-// A fence that the real release 0.4.0, 0.5.0 or 0.6.0 has installed and filled, and goes on using. Its
+// A fence that a real release from 0.4.0 on has installed and filled, and goes on using. Its
 // results expire by the wall clock, so the release writes them anew for each test.
 import { beforeEach, describe, expect, test } from "vitest";
 import * as today from "../../src/library/postgres/index.ts";

@@ -1,4 +1,5 @@
-// Backups on the standard streams, which the name "-" stands for.
+// Backups on the standard streams, which the name "-" stands for. They pass through in pieces, so
+// a pipe needs no room on disk.
 import { fstatSync, fsyncSync, write } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

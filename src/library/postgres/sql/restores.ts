@@ -20,8 +20,9 @@ export function refuseTrial(keyspace: string, cluster: string): string {
   DECLARE
     taken text;
   BEGIN
-    IF NOT EXISTS (SELECT FROM cadastre.bindings WHERE keyspace = ${keyspace} AND cluster = ${cluster})
-    THEN
+    IF NOT EXISTS (
+      SELECT FROM cadastre.bindings WHERE keyspace = ${keyspace} AND cluster = ${cluster}
+    ) THEN
       SELECT keyspace INTO taken FROM (
         SELECT keyspace FROM cadastre.marks UNION SELECT keyspace FROM cadastre.bindings
       ) used LEFT JOIN cadastre.bindings binding USING (keyspace)
@@ -39,10 +40,11 @@ export function refuseTrial(keyspace: string, cluster: string): string {
   END;`;
 }
 
-/** The library runs this before it installs anything, so it works on every version of the schema. */
+/** The library runs this before it installs anything, so it suits every version of the schema. */
 export function trialCheck(keyspace: string, clusterId: string): string {
+  const check = refuseTrial(literal(keyspace), literal(clusterId));
   const body = `BEGIN
-  IF to_regclass('cadastre.bindings') IS NOT NULL THEN${refuseTrial(literal(keyspace), literal(clusterId))}
+  IF to_regclass('cadastre.bindings') IS NOT NULL THEN${check}
   ELSIF to_regclass('cadastre.marks') IS NOT NULL THEN
     RAISE SQLSTATE 'YC002' USING MESSAGE = 'this cluster is a trial restore, and a real cluster '
       'uses this database; give the trial its own, or only if this is a copy, run FENCE_SQL in it';
@@ -57,7 +59,8 @@ export const IS_TRIAL: string = `my_cluster LIKE ${TRIAL}`;
 export const GENERATION_VARIABLES: string = `
   generation_name text := mine.keyspace || '/' || (mine.epoch >> 44);
   my_id text := CASE WHEN headers ->> 'cadastre-generation-id' IS NOT NULL
-    AND ${IS_TRIAL} IS NOT TRUE THEN cadastre.header(headers, 'generation-id', '^[0-9a-f]{32}$') END;`;
+    AND ${IS_TRIAL} IS NOT TRUE
+    THEN cadastre.header(headers, 'generation-id', '^[0-9a-f]{32}$') END;`;
 
 export const KNOWN_ID = "(SELECT cluster FROM cadastre.bindings WHERE keyspace = generation_name)";
 

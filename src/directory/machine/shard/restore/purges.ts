@@ -1,7 +1,7 @@
 /**
  * Purges that the nodes remember (law 57). A node that was down during a purge still has the data,
- * and a rebuilt cluster knows of no order to delete it. So the name goes on above the purged epochs,
- * and that node gets the order again. If the map already serves the data, the keyspace stops.
+ * and a rebuilt cluster knows of no order to delete it. So the name goes on above the purged
+ * epochs, and that node gets the order again. If the map serves the data, the keyspace stops.
  */
 
 import { type Epoch, generationOf, type Revision } from "../../../../common/base/brands.ts";

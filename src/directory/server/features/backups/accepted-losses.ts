@@ -78,9 +78,10 @@ function lossText(loss: Loss): string {
   const { epoch, keyspace, newestEpoch, nodeId, predatesBackup, spanCount } = loss;
   const spans = `${keyspace}: ${spanCount === 1 ? "1 span" : `${spanCount} spans`}`;
   if (nodeId === "") return `${spans} started empty, because no node has reported a copy`;
+  const older = predatesBackup ? " and predates the backup" : "";
   const age =
     epoch < newestEpoch
-      ? `lacks the writes of epoch ${newestEpoch}${predatesBackup ? " and predates the backup" : ""}`
+      ? `lacks the writes of epoch ${newestEpoch}${older}`
       : "may lack the last writes of a holder that has not reported";
   return `${spans} went to the copy of ${nodeId}, which is from epoch ${epoch}; it ${age}`;
 }

@@ -1,3 +1,7 @@
+/**
+ * Lists of nodes and keyspaces in the texts of problems, which have to fit on a line.
+ */
+
 /** The most nodes and keyspaces that a problem names. */
 export const NAMED_MAX = 10;
 

@@ -170,6 +170,7 @@ function lostStateFindings(shard: ShardState): Finding[] {
     rest.length > 0 ? "" : `; only if the node's own directory is at fault, run \`${overruling}\``;
   const remedy =
     "run `cadastre backup save FILE`, stop the servers, and restore that backup into empty " +
-    `directories with --generation ${shard.generation + 1}, which finds the newest data on the nodes${ownFault}`;
+    `directories with --generation ${shard.generation + 1}, which finds the newest data on ` +
+    `the nodes${ownFault}`;
   return [{ kind: "stateLost", subject: "servers", cause, remedy }];
 }
