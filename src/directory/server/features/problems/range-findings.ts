@@ -49,7 +49,9 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     if (count === 0) continue;
     if (isIdle(source, (leavers ??= leaversOf(source)), name)) idle.add(name);
     else {
-      const why = isUnreported(source, unowned) ? UNREPORTED : causeOf(explainFirst(unowned));
+      // The ranges can be walked only once.
+      const first = Iterator.from(unowned).take(1).toArray();
+      const why = isUnreported(source, first) ? UNREPORTED : causeOf(explainFirst(first));
       yield { kind: "rangesUnowned", ...about(name), count, ...why };
     }
     // An older server that asks for the findings has no words for this kind.
