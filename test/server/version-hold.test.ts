@@ -45,7 +45,7 @@ async function found(initial: Readonly<Record<number, number>>) {
   return { add, change, cluster, holds, olds, restart, settled };
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7])("a cluster that is founded with %i rises to it", async (hold) => {
+test.each([1, 2, 3, 4, 5, 6, 7, 8])("a cluster that is founded with %i rises to it", async (hold) => {
   const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
   expect(cluster.root.version).toBe(hold);
   expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
@@ -58,7 +58,7 @@ test.each([ONE, TWO, THREE])("server %i alone holds it, also while it is down", 
   expect(await settled()).toBe(4);
   holds.clear();
   cluster.restart(id);
-  expect(await settled()).toBe(7);
+  expect(await settled()).toBe(8);
 });
 
 test("the lowest setting counts, and the version rises when the last is removed", async () => {
@@ -66,7 +66,7 @@ test("the lowest setting counts, and the version rises when the last is removed"
   const versions = [cluster.root.version];
   holds.clear();
   for (const id of cluster.ids) versions.push(await restart(id));
-  expect(versions).toEqual([3, 4, 4, 7]);
+  expect(versions).toEqual([3, 4, 4, 8]);
 });
 
 test("what a server said before it was rolled back does not raise the version", async () => {
@@ -102,7 +102,7 @@ test("every server, and a client through it, refuses a feature and names the hol
 test("a setting below the cluster's version stops nothing, and is warned of once", async () => {
   const { cluster, holds, restart } = await found({});
   holds.set(TWO, 4);
-  expect(await restart(TWO)).toBe(7);
+  expect(await restart(TWO)).toBe(8);
   await cluster.create("kv", 1, TWO);
   const warned = cluster.warnings.filter(({ event }) => event === "maxClusterVersionPassed");
   expect(warned.map(({ server }) => server)).toEqual([TWO]);
@@ -111,7 +111,7 @@ test("a setting below the cluster's version stops nothing, and is warned of once
 test("a server that joins with a setting below the cluster's version is told so", async () => {
   const { add } = await found({ 4: 4 });
   const message =
-    "server 4 has maxClusterVersion 4, and the cluster is at 7 already; " +
+    "server 4 has maxClusterVersion 4, and the cluster is at 8 already; " +
     "restart it without that setting";
   expect(await add(FOUR)).toMatchObject({ error: { message } });
 });
@@ -127,7 +127,7 @@ test("a server that joins holds the version until it is removed", async () => {
   expect(await change({ removeServerIds: [FOUR] })).toMatchObject({ ok: true });
   expect(await settled()).toBe(4);
   await cluster.answer(cluster.at(ONE).cluster.removeServer({ serverId: FOUR }, WAIT));
-  expect([await settled(), await holders()]).toEqual([7, undefined]);
+  expect([await settled(), await holders()]).toEqual([8, undefined]);
 });
 
 test("a restore keeps the version while it is held, and never lowers it", async () => {
@@ -137,10 +137,10 @@ test("a restore keeps the version while it is held, and never lowers it", async 
   expect(await settled()).toBe(4);
   holds.clear();
   await restore(cluster, backup, { generation: 2 });
-  expect(await settled()).toBe(7);
+  expect(await settled()).toBe(8);
   holds.set(ONE, 4);
   await restore(cluster, await backupOf(cluster), { generation: 3 });
-  expect(await settled()).toBe(7);
+  expect(await settled()).toBe(8);
 });
 
 test("the file, a variable and a flag give it, within the versions that exist", () => {
@@ -155,7 +155,7 @@ test("the file, a variable and a flag give it, within the versions that exist", 
     given("", { CADASTRE_MAX_CLUSTER_VERSION: "4" }),
     given("", {}, { "max-cluster-version": "4" }),
     given("maxClusterVersion: 0"),
-    given("maxClusterVersion: 8"),
+    given("maxClusterVersion: 9"),
     given("", { CADASTRE_MAX_CLUSTER_VERSION: "0.3.0" }),
   ]).toEqual([
     undefined,
@@ -163,7 +163,7 @@ test("the file, a variable and a flag give it, within the versions that exist", 
     4,
     4,
     "maxClusterVersion: must be at least 1, not 0",
-    "maxClusterVersion: must be at most 7, not 8",
+    "maxClusterVersion: must be at most 8, not 9",
     'maxClusterVersion (CADASTRE_MAX_CLUSTER_VERSION): must be a whole number, not "0.3.0"',
   ]);
 });

@@ -97,16 +97,16 @@ test("--wait fails with the reason of a move that cannot converge", async () => 
   expect(stderr).toMatch(/was aborted: it cannot converge/);
 });
 
-test("a destination that dies before it accepts finds its grant when it restarts", async () => {
+test("a destination that dies before it accepts gives the range back", async () => {
   const movers = await cluster();
   const { operator } = movers;
   movers.onCutover = () => movers.kill("b");
   const { moveId } = await operator.json<MoveJson>(`${START} b`);
   await operator.wait(30_000);
-  expect(await operator.must(`move get ${moveId}`)).toMatch(/waits for +b to accept the range/);
-  expect([movers.admitting("k"), movers.disk("a").size]).toEqual([[], 2]);
+  expect(await operator.must(`move get ${moveId}`)).toMatch(/b never accepted the range/);
+  expect([movers.admitting("k"), movers.disk("a").size]).toEqual([["a"], 2]);
   await movers.start("b");
-  expect(movers.admitting("k")).toEqual(["b"]);
+  expect(movers.admitting("k")).toEqual(["a"]);
 });
 
 test("bad moves are rejected by name, and change nothing", async () => {

@@ -149,7 +149,7 @@ describe("node remove", () => {
       /a has the only data .*start it again, or .*--accept-data-loss --yes/,
     );
     expect(failureOf(await operator.run("node remove a --accept-data-loss"), 4)).toMatch(
-      /would start empty on other nodes\. Add --yes/,
+      /would get an older copy, or start empty\. Add --yes/,
     );
     await operator.wait(5_000);
     expect(await operator.owners("kv")).toEqual(["-", "-", "b", "b"]);

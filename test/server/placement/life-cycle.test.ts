@@ -219,7 +219,7 @@ test("new features are rejected by name until every server supports them", async
   older.clear();
   cluster.restart(3 as ServerId);
   await placed.pass(3_000);
-  expect(versions()).toEqual([7, 7, 7]);
+  expect(versions()).toEqual([8, 8, 8]);
   older.add(4);
   cluster.join(4 as ServerId);
   const addresses = { grpcAddress: "s4:1", peerAddress: "s4:2", httpAddress: "s4:3" };
@@ -229,7 +229,7 @@ test("new features are rejected by name until every server supports them", async
   const lists = { addServerIds: [server.serverId], promoteServerIds: [], removeServerIds: [] };
   const change = admin.changeMembers({ group: ROOT, ...lists, asOf: 0, dryRun: false }, WAIT);
   expect(await cluster.result(change)).toMatchObject({
-    error: { message: "server 4 does not support cluster version 7; upgrade it" },
+    error: { message: "server 4 does not support cluster version 8; upgrade it" },
   });
 });
 

@@ -62,8 +62,8 @@ test("a range goes back to the source when the receiver refuses it, but not once
   const move = shard.moveTo(rangeId, "b", "cutover");
   shard.lose(rangeId);
   expect([shard.copies(rangeId), shard.latest(move).step]).toEqual(["a", "aborted"]);
-  expect(shard.range(rangeId).acceptedEpoch).toBe(epoch);
-  shard.own(rangeId, "a");
+  expect(shard.range(rangeId)).toMatchObject({ owner: { nodeId: "a" }, acceptedEpoch: epoch });
+  shard.takeOver(rangeId);
   shard.moveTo(rangeId, "c", "settle");
   shard.kill("c");
   expect(shard.copies(rangeId)).toBe("c");

@@ -5,8 +5,15 @@
 import type { Revision } from "../../../../common/base/brands.ts";
 import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { CANNOT_CONVERGE } from "../../../../common/base/text/convergence.ts";
-import { untrustedNodeId } from "../grants/untrusted-marks.ts";
-import { isClosed, isSuperseded, liveSuccessor, ownerOf, setSuccessor } from "../ranges/ranges.ts";
+import {
+  grantRange,
+  isClosed,
+  isSuperseded,
+  keyspaceOf,
+  liveSuccessor,
+  ownerOf,
+  setSuccessor,
+} from "../ranges/ranges.ts";
 import { isHalted } from "../restore/witnesses.ts";
 import type { EntryScope, Session, ShardState } from "../state.ts";
 import type { RangeRecord, RangeSlot } from "../types.ts";
@@ -88,7 +95,8 @@ function reviewCutover(
     settle(state, move);
   } else if (owner !== undefined && owner.nodeId !== toNodeId) {
     finish(state, move, "done", `${owner.nodeId} took over before ${toNodeId} had accepted`);
-  } else if (source !== undefined && owner === undefined) giveBack(state, scope, slot, move);
+  } else if (source !== undefined && owner === undefined)
+    giveBack(state, scope, slot, { move, source });
   else if (move.untilMs <= state.timeMs) {
     finish(state, move, "done", `${toNodeId} has not accepted the range`);
   } else if (source !== undefined && successor === undefined && isOverdue(state, move)) {
@@ -108,19 +116,26 @@ function isOverdue({ timeMs }: ShardState, { untilMs }: MoveRecord): boolean {
 /** undefined: the source is down or is still a replica, or the range has been served since. */
 function sourceToReturnTo(
   state: ShardState,
-  { record }: RangeSlot,
-  { epoch, senderId, toNodeId }: MoveRecord,
+  slot: RangeSlot,
+  { epoch, keyspaceId, senderId, toNodeId }: MoveRecord,
 ): Session | undefined {
+  const { record } = slot;
   if (state.version < DURABILITY_VERSION || record.acceptedEpoch !== epoch) return undefined;
   const isRetired = state.moves.retired.get(record.rangeId)?.some((one) => one.nodeId === senderId);
   const session = moverSession(state, senderId);
   if (isRetired !== true || session === undefined) return undefined;
   if (isClosed(state, session) || isSuperseded(state, session)) return undefined;
+  if (keyspaceOf(state, slot).isClosed || isHalted(state, keyspaceId)) return undefined;
   return copyOf(record, toNodeId) === undefined ? undefined : session;
 }
 
 /** Undoes the swap of the cutover in one change, so the zone rule holds as it did before. */
-function giveBack(state: ShardState, scope: EntryScope, slot: RangeSlot, move: MoveRecord): void {
+function giveBack(
+  state: ShardState,
+  scope: EntryScope,
+  slot: RangeSlot,
+  { move, source }: { readonly move: MoveRecord; readonly source: Session },
+): void {
   const { record } = slot;
   const { epoch, senderId, toNodeId } = move;
   // The copy has had every acknowledged write since it was the owner's, which this id says.
@@ -130,6 +145,6 @@ function giveBack(state: ShardState, scope: EntryScope, slot: RangeSlot, move: M
   setCopies(state, scope, slot, [own, ...others], { fromNodeId: toNodeId, toNodeId: senderId });
   retire(state, record, toNodeId);
   unretire(state, record, senderId);
-  if (untrustedNodeId(state, record) === toNodeId) state.untrusted.delete(record.rangeId);
+  scope.emit("granted", move.keyspaceId, [grantRange(state, scope, slot, source)]);
   finish(state, move, "aborted", `${toNodeId} never accepted the range, so it went back`);
 }
