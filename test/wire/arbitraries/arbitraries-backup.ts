@@ -22,6 +22,7 @@ export function backupSamples({ header, name }: Words) {
     awaitedNodeIds: few(name),
     conflict: fc.string(),
     witnessNodeIds: maybe(some(name)),
+    acceptedLosses: maybe(some(name)),
   });
   const source = fc.record({ group: whole<GroupId>(), serverId, lastIndex: fc.maxSafeNat() });
   const atNode = { group: whole<GroupId>(), nodeId: name };
@@ -89,8 +90,11 @@ export function reportSamples(
       ),
     }),
   );
+  const purges = maybe(
+    some(fc.record({ keyspace: name, epochFloor: whole<Epoch>(), upTo: whole<Epoch>() })),
+  );
   return {
-    request: fc.record({ owner, group: whole<GroupId>(), marks, isLast: fc.boolean() }),
+    request: fc.record({ owner, group: whole<GroupId>(), marks, purges, isLast: fc.boolean() }),
     answer: fc.record({ header }),
   };
 }
@@ -106,6 +110,7 @@ export function lineageSamples({ header, name }: Words) {
     answer: fc.record({
       header,
       lineage,
+      generationId: maybe(hex),
       isAdmitted: fc.boolean(),
       isAdopted: maybe(fc.constant(true)),
       storePosition: maybe(
@@ -116,6 +121,8 @@ export function lineageSamples({ header, name }: Words) {
   return {
     checkLineage,
     lineage,
+    generationId: maybe(hex),
+    generations: maybe(some(fc.record({ generation: whole(1, 511), generationId: hex, lineage }))),
     seen: maybe(fc.record({ clusterId: name, lineage: hex, epochs })),
   };
 }

@@ -43,7 +43,7 @@ export class NodeHistory {
     return this.#record().purges;
   }
 
-  /** A session has opened. Servers of release 0.6.0 do not compare the ids, so the node does. */
+  /** Throws UNTRUSTED for a session of another restore, which servers of 0.6.0 do not notice. */
   async enter(cluster: ClusterFacts): Promise<void> {
     const { generation } = cluster.header;
     if (this.#knowsOther(cluster)) {
