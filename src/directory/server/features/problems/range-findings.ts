@@ -50,7 +50,8 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     if (isIdle(source, (leavers ??= leaversOf(source)), name)) idle.add(name);
     else {
       // The ranges can be walked only once.
-      const first = Iterator.from(unowned).take(1).toArray();
+      const [range] = unowned;
+      const first = range === undefined ? [] : [range];
       const why = isUnreported(source, first) ? UNREPORTED : causeOf(explainFirst(first));
       yield { kind: "rangesUnowned", ...about(name), count, ...why };
     }
