@@ -38,8 +38,11 @@ export async function needsReport(
   const isUnknown =
     known === undefined ||
     (known.lastRenewal === undefined && known.incarnation <= groups.rootState.nodeRemovedRevision);
-  const isNew = hasReportedEpochs !== true && isUnknown;
-  return ok(isNew || gateOf(shard.state).awaited.has(owner.nodeId));
+  const { awaited } = gateOf(shard.state);
+  // Holders are still being chosen, and the next process may have started on an older disk.
+  const isRestarted = awaited.size > 0 && (known?.incarnation ?? 0) < owner.incarnation;
+  const isNew = hasReportedEpochs !== true && (isUnknown || isRestarted);
+  return ok(isNew || awaited.has(owner.nodeId));
 }
 
 export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, context) => {
