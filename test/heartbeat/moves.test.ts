@@ -154,14 +154,13 @@ test("a reversal brings back the writes that followed the cutover", async () => 
   await rig.expectAllWrites();
 });
 
-test("a range that its receiver refuses at the cutover can be given back to the source", async () => {
+test("a range that its receiver refuses at the cutover goes back to the source", async () => {
   const rig = await CopyingRig.withData(AUTO);
   const { store } = await rig.joined("b");
   store.take = () => false;
   await rig.startMove("g", "b");
   await rig.pass(15_000);
-  expect([rig.servingId("g"), rig.stores.get("a")?.rowCount]).toEqual([undefined, 20]);
-  await rig.grant("g", "a", { reOnboard: true });
+  expect([rig.servingId("g"), rig.stores.get("a")?.rowCount]).toEqual(["a", 20]);
   await rig.expectAllWrites();
 });
 

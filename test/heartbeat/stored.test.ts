@@ -219,7 +219,8 @@ test("a node proves that the servers have gone back in time, and grants stop", a
   await rig.joined("b");
   const disks = rig.ids.map((id) => rig.disk(id));
   rig.restartAll();
-  await rig.pass(3_000);
+  // The idle node notices the restart only by its timeout.
+  await rig.pass(12_000);
   await moveAndWrite(rig);
   restartNodes(rig, "b");
   for (const id of rig.ids) rig.crash(id);

@@ -144,7 +144,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   stateLost: ({ subject }) =>
     subject === "servers"
       ? ["critical", "the servers have gone back in time", "restore a backup"]
-      : ["critical", `a deleted keyspace ${subject} has come back`, "see `cadastre status`"],
+      : ["critical", `a deleted keyspace ${subject} has come back`, "delete it again, or keep it"],
   foreignData: ({ subject }) => [
     "warning",
     `node ${subject} has the data of another cluster`,

@@ -154,7 +154,10 @@ describe("node remove", () => {
     await operator.wait(5_000);
     expect(await operator.owners("kv")).toEqual(["-", "-", "b", "b"]);
     const removed = await operator.must("node remove a --accept-data-loss --yes");
-    expect(removed).toBe("Removed a. Its id is free.\n");
+    expect(removed).toBe(
+      "Removed a. Its id is free.\n" +
+        "Starting empty in 2 ranges (1.9.0, 1.9.2): no other node has a complete copy.\n",
+    );
     await operator.wait(20_000);
     expect(await operator.owners("kv")).toEqual(["b", "b", "b", "b"]);
   });

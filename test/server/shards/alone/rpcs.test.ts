@@ -165,6 +165,7 @@ const ROWS: readonly Row[] = [
   ["splitRange", ({ left }) => ({ group, range: expected(left), splitKey: utf8ToBytes("g") })],
   ["setAddresses", own({ sequence: 1, addresses: ["x:3"] }), ALL],
   ["updateNode", { nodeId: "x", capacity: 2 }],
+  ["logStorePosition", own({ position: 1, isFinal: false })],
   ["drainNode", { nodeId: "x" }],
   ["register", { ...NODE, nodeId: "y", severalShards: true }],
   [
