@@ -5,8 +5,9 @@ import { there } from "../there.ts";
 import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
 
 const TWO_RANGES = { keyspace: { partitions: 2 } };
-const values = async (site) => new Set(await site.readAll());
-const movesOf = async (site) => (await site.call((client) => client.moves.listMoves({}))).moves;
+const values = async (site: Site) => new Set(await site.readAll());
+const movesOf = async (site: Site) =>
+  (await site.call((client) => client.moves.listMoves({}))).moves;
 
 /** Node b has taken a range from a, and has died this long afterwards. */
 async function heirDead(afterMs = 8_000, options = {}) {
@@ -41,7 +42,7 @@ test.each([1_000, 8_500])("node re-onboard does so too, %i ms after the move", a
   await site.pass(40_000);
   expect((await site.cli("node re-onboard b")).stderr).toMatch(/fall back in 1 range .* copy on a/);
   const { stdout } = await site.cli("node re-onboard b --yes -o json");
-  expect(JSON.parse(stdout).fallbacks).toMatchObject([{ nodeId: "a", rangeCount: "1" }]);
+  expect(JSON.parse(stdout)).toMatchObject({ fallbacks: [{ nodeId: "a", rangeCount: "1" }] });
   await site.untilRead("first");
   await site.pass(300_000);
   expect(await values(site)).toEqual(new Set(["first"]));
@@ -136,7 +137,7 @@ test("an older image of the new owner wins over the still older copy of the sour
 async function receiverHangs(options = {}) {
   const site = await Site.filled("a", { ...TWO_RANGES, ...options });
   const open = site.directories.open.bind(site.directories);
-  const hung = Promise.withResolvers();
+  const hung = Promise.withResolvers<void>();
   site.directories.open = async (dir) =>
     Object.assign(await open(dir), dir === "b" && { remember: () => hung.promise });
   site.start("b");

@@ -10,7 +10,7 @@ import { KEYS, Site, UNSERVED } from "./site.ts";
 const THREE = { keyspace: { replicas: 3, minInSync: 2, partitions: 3 } };
 
 /** Returns the function that puts the node's directory and store back to this moment. */
-function imageOf(site, id) {
+function imageOf(site: Site, id: string) {
   const directories = new MemoryNodeData();
   directories.replace(id, site.directories);
   const store = there(site.stores.get(id)).image();
@@ -20,17 +20,20 @@ function imageOf(site, id) {
   };
 }
 
-async function leave(site, id) {
+async function leave(site: Site, id: string) {
   await site.run(there(site.node(id)).leave());
   await site.kill(id);
 }
 
-const logged = (site, id) => storePositionsOf(site.cluster.root).get(id);
-const values = async (site) => [...new Set(await site.readAll())];
+const logged = (site: Site, id: string) => storePositionsOf(site.cluster.root).get(id);
+const values = async (site: Site) => [...new Set(await site.readAll())];
 
 test.each([
-  ["is killed 7 s after its last write", (site) => site.pass(7_000).then(() => site.kill("a"))],
-  ["leaves right after its last write", (site) => leave(site, "a")],
+  [
+    "is killed 7 s after its last write",
+    (site: Site) => site.pass(7_000).then(() => site.kill("a")),
+  ],
+  ["leaves right after its last write", (site: Site) => leave(site, "a")],
 ])("a node that %s serves nothing from an image of before that write", async (_, stop) => {
   const site = await Site.filled("a");
   await site.pass(10_000);
@@ -87,7 +90,7 @@ test("an image that starts beside the running node does not take over with its o
         openTransfer: new MemoryTransfers(site.cluster.clock).open,
       }).join({ id: "a", address: "clone:1", dataDir: "a", mover: store, keyspaces: "all" }),
     );
-  const stops = [];
+  const stops: unknown[] = [];
   const clone = (await startClone()).on("stopped", (error) => stops.push(error?.message));
   await site.writeAll("second");
   await site.pass(7_000);
@@ -165,7 +168,7 @@ test("a cluster that is held at version 7 logs no position, and its nodes restar
 });
 
 /** Stops a, b and c in turn, with a write that only the last two have. */
-async function stoppedInTurn(stopB = leave) {
+async function stoppedInTurn(stopB: typeof leave = leave) {
   const site = await Site.filled("abc", THREE);
   await leave(site, "a");
   await site.writeAll("last");
@@ -176,7 +179,7 @@ async function stoppedInTurn(stopB = leave) {
   return site;
 }
 
-async function expectWaitForC(site) {
+async function expectWaitForC(site: Site) {
   await site.pass(120_000);
   expect(await values(site)).toEqual([UNSERVED]);
   const { problems } = await site.verdict();
@@ -204,10 +207,10 @@ test("a clean stop vouches across further clean restarts", async () => {
 });
 
 test.each([
-  ["has crashed", (site) => site.kill("b")],
+  ["has crashed", (site: Site) => site.kill("b")],
   [
     "has stopped cleanly, but with a copy that it never compared after a crash",
-    async (site) => {
+    async (site: Site) => {
       await site.kill("bc");
       site.start("b");
       await site.pass(20_000);
@@ -239,7 +242,7 @@ test("a registration ends the record of a clean stop, and a restore ends the pos
 });
 
 test("removing the awaited node ends the wait", async () => {
-  const site = await stoppedInTurn((one) => one.kill("b"));
+  const site = await stoppedInTurn((one: Site) => one.kill("b"));
   for (const id of "ab") site.start(id);
   await expectWaitForC(site);
   expect((await site.cli("node remove c")).exitCode).toBe(0);

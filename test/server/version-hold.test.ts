@@ -45,11 +45,14 @@ async function found(initial: Readonly<Record<number, number>>) {
   return { add, change, cluster, holds, olds, restart, settled };
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])("a cluster that is founded with %i rises to it", async (hold) => {
-  const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
-  expect(cluster.root.version).toBe(hold);
-  expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
-});
+test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  "a cluster that is founded with %i rises to it",
+  async (hold) => {
+    const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
+    expect(cluster.root.version).toBe(hold);
+    expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
+  },
+);
 
 test.each([ONE, TWO, THREE])("server %i alone holds it, also while it is down", async (id) => {
   const { cluster, holds, settled } = await found({ [id]: 4 });
