@@ -4,6 +4,7 @@ import { storePositionsOf } from "../../src/directory/machine/root/registry/stor
 import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
 import { MemoryTransfers } from "../../src/testing/replication/memory-transfers.ts";
 import { cadastreOf } from "../kit/virtual/clients.ts";
+import type { RecordedStore } from "../mover/world.ts";
 import { there } from "../there.ts";
 import { KEYS, Site, UNSERVED } from "./site.ts";
 
@@ -13,10 +14,10 @@ const THREE = { keyspace: { replicas: 3, minInSync: 2, partitions: 3 } };
 function imageOf(site: Site, id: string) {
   const directories = new MemoryNodeData();
   directories.replace(id, site.directories);
-  const store = there(site.stores.get(id)).image();
+  const store = there(site.stores.get(id)).image() as RecordedStore;
   return () => {
     site.directories.replace(id, directories);
-    site.stores.set(id, store.image());
+    site.stores.set(id, store.image() as RecordedStore);
   };
 }
 

@@ -5,6 +5,7 @@
 
 import type { NodeData } from "../../fence/stores/node-data.ts";
 import type { NodeLineage } from "../../fence/lineage/node-lineage.ts";
+import type { StoreSteps } from "../../fence/lineage/store-steps.ts";
 import type { OwnMeasures } from "../../fence/load/own-measures.ts";
 import type { BoundsDecision, WishedBounds } from "../../fence/group/wishes.ts";
 import { DRAIN_MS, type Seat } from "../../fence/seat.ts";
@@ -15,7 +16,7 @@ import { defined } from "../../../common/base/assert.ts";
 import { limited } from "../../client/wait.ts";
 import { REPLY, toFrame } from "../../replication/messages.ts";
 import { Mover } from "../../replication/mover.ts";
-import { openStore } from "../../replication/store/open-store.ts";
+import { type OpenStore, openStore } from "../../replication/store/open-store.ts";
 import { readCleanStop } from "../../replication/store/positions.ts";
 import { provenEpoch, withCopies } from "../../replication/store/vouching.ts";
 import { TlsError } from "../../../common/tls/read-text.ts";
@@ -61,19 +62,14 @@ interface Parts {
 /** undefined: the node has no mover. */
 export async function attachMover(
   options: JoinOptions,
-  { data, host, keyspaces, life, lineage, measures, stopped }: Parts,
+  parts: Parts,
 ): Promise<MoverAttachment | undefined> {
+  const { host, keyspaces, life, lineage, measures, stopped } = parts;
   const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
-  const isLocal = (name: string): boolean => keyspaces.get(name)?.dataKind === "local";
-  const steps = lineage?.storeSteps;
-  const isStoreOlder = steps?.isStoreOlder;
-  const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal, isStoreOlder };
-  const opened = await openStore(store, user, clock, host.moverLimits);
-  if (opened.identity.kind !== "own") await steps?.onOtherStore();
-  const resumeCleanStop = await readCleanStop(opened, steps?.logged);
+  const { opened, resumeCleanStop, steps } = await openOwnStore(store, options, parts);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
@@ -133,6 +129,27 @@ export async function attachMover(
       if (isClean) await mover?.positions?.stop();
     },
   };
+}
+
+interface OwnStore {
+  readonly opened: OpenStore;
+  readonly steps: StoreSteps | undefined;
+  readonly resumeCleanStop: Awaited<ReturnType<typeof readCleanStop>>;
+}
+
+/** Compares the store with what the data directory and the cluster know of it. */
+async function openOwnStore(
+  store: OpenStore["store"],
+  { epochs, id }: JoinOptions,
+  { data, host, keyspaces, lineage }: Parts,
+): Promise<OwnStore> {
+  const isLocal = (name: string): boolean => keyspaces.get(name)?.dataKind === "local";
+  const steps = lineage?.storeSteps;
+  const isStoreOlder = steps?.isStoreOlder;
+  const user = { nodeId: id, data, epochs: epochs ?? data, isLocal, isStoreOlder };
+  const opened = await openStore(store, user, host.clock, host.moverLimits);
+  if (opened.identity.kind !== "own") await steps?.onOtherStore();
+  return { opened, steps, resumeCleanStop: await readCleanStop(opened, steps?.logged) };
 }
 
 async function decideBounds(
