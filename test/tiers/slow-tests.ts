@@ -42,7 +42,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   {
     sources: `src/directory/machine src/directory/server/features/lineage src/library/fence
       src/library/replication test/lineage`,
-    tests: "lineage/three-copies",
+    tests: "lineage/three-copies lineage/histories/many",
   },
   {
     sources: "src/directory/storage src/common/disk test/disk",

@@ -1,10 +1,24 @@
-// A few generated histories, or the one in the variable HISTORY, as a failure prints it.
+// Histories that once failed and a few generated ones, or only the one in the variable HISTORY.
 import { test } from "vitest";
-import { checkHistory } from "./run.ts";
+import { checkHistory, MINIMIZING_MS } from "./run.ts";
 import { generateHistory, textToHistory } from "./steps.ts";
 
-const GIVEN = process.env["HISTORY"];
+const KNOWN = [
+  "1 replicas; image a; write; wait 10; revert a",
+  "1 replicas; move key-5 d; wipe d; accept",
+  "1 replicas; backup; delete; create; write; restore 0",
+  "1 replicas; rebuild; replace d",
+  "3 replicas; crash a; purge; rebuild; start a; create",
+  "3 replicas; crash a; crash b; write; start a; start b; replace c",
+];
 
-if (GIVEN === undefined)
-  test.each([1, 2, 3, 4])("seed %d", (seed) => checkHistory(generateHistory(seed)));
-else test("the given history", () => checkHistory(textToHistory(GIVEN)));
+const GIVEN = process.env["HISTORY"];
+const options = { timeout: MINIMIZING_MS };
+
+test.each(GIVEN === undefined ? KNOWN : [GIVEN])("%s", options, (text) =>
+  checkHistory(textToHistory(text)),
+);
+
+test.each(GIVEN === undefined ? [1, 2, 3, 4] : [])("seed %d", options, (seed) =>
+  checkHistory(generateHistory(seed)),
+);

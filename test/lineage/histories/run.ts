@@ -15,6 +15,8 @@ const LEASE_MS = 11_000;
 const LOGGED_MS = 8_000;
 /** A key may be unserved for this long while the verdict says nothing of it, as in a failover. */
 const SILENT_MS = 45_000;
+/** In real time. A history takes seconds, but one that fails is run many times to shorten it. */
+export const MINIMIZING_MS = 600_000;
 const RECOVERY_ROUNDS = 12;
 const LOSS_COMMAND =
   /`cadastre (node re-onboard \w[^`]*|[^`]* --accept-data-loss[^`]*|backup resume --overrule[^`]*)`/g;
@@ -105,10 +107,7 @@ class HistoryRun {
         return this.take(["wait", "15"]);
       }
       const asksForRebuild = problems.some(({ remedy }) => remedy.includes("cluster rebuild"));
-      // A node on a new machine cannot join while its id is bound to the old one.
-      for (const id of NODE_IDS.filter((one) => !this.#runningIds.includes(one)))
-        if (problems.some(({ remedy }) => remedy.includes(`\`cadastre node remove ${id}\``)))
-          await this.#cli(`node remove ${id}`);
+      if (round > 0) await this.#removeLostMachines(round > 2);
       // A rebuild cannot help twice.
       if (round > 0) await this.take([asksForRebuild && round % 4 === 1 ? "rebuild" : "accept"]);
     }
@@ -281,15 +280,27 @@ class HistoryRun {
     const commands = new Set(offered.map(([, line = ""]) => line));
     // This remedy leaves the choice of the node to the operator.
     if (problems.some(({ remedy }) => remedy.includes("`cadastre node re-onboard`"))) {
-      const { ranges } = await this.#site.call((client) => client.directory.listRanges({ keyspace: "kv" }));
+      const { ranges } = await this.#site.call((client) =>
+        client.directory.listRanges({ keyspace: "kv" }),
+      );
       const rangeId = ranges.find(({ descriptor }) => !descriptor.owner)?.descriptor.rangeId;
       commands.add(`node re-onboard ${this.#runningIds[0]} --range ${rangeId}`);
     }
-    for (const command of commands) {
-      if (command.includes("--overrule")) this.#oracle.noteOverruling();
-      else this.#oracle.noteAcceptance(this.#unservedKeys, this.#runningIds);
-      const needsYes = command.startsWith("node ") && !command.includes("--yes");
-      await this.#cli(needsYes ? `${command} --yes` : command);
+    for (const command of commands) await this.#acceptWith(command);
+  }
+
+  async #acceptWith(command: string): Promise<void> {
+    if (command.includes("--overrule")) this.#oracle.noteOverruling();
+    else this.#oracle.noteAcceptance(this.#unservedKeys, this.#runningIds);
+    const needsYes = command.startsWith("node ") && !command.includes("--yes");
+    await this.#cli(needsYes ? `${command} --yes` : command);
+  }
+
+  /** A node on a new machine cannot join while its id is bound to the old one. */
+  async #removeLostMachines(acceptsLoss: boolean): Promise<void> {
+    for (const id of NODE_IDS.filter((one) => !this.#runningIds.includes(one))) {
+      if ((await this.#cli(`node remove ${id}`)) || !acceptsLoss) continue;
+      await this.#acceptWith(`node remove ${id} --accept-data-loss`);
     }
   }
 }
