@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, lstatSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
+import { mapFile } from "../../../src/library/client/grpc/index.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
@@ -47,6 +48,12 @@ test("a backup goes through pipes, and replaces only a regular file", async () =
   }
   expect(readFileSync(at("kept"), "utf8")).toBe("kept");
 }, 120_000);
+
+test("a saved map does not replace a link", async () => {
+  symlinkSync("elsewhere", at("map"));
+  await expect(mapFile(at("map")).save([Buffer.of(1)])).rejects.toThrow("symbolic link");
+  expect(lstatSync(at("map")).isSymbolicLink()).toBe(true);
+});
 
 test("a certificate does not replace a link", () => {
   expect(shell("cadastre certs init --dir certs").status).toBe(0);

@@ -11,7 +11,7 @@ import { cut, DISK_FAULTS, type Fault, FAULT_MS, FAULTS } from "./faults.ts";
 import { BOUNDS, KEYS, KEYSPACE, NODE_IDS, SCRATCH } from "./layout.ts";
 import { MISHAPS } from "./links.ts";
 import { Load } from "./load.ts";
-import { backUp, insist, OPERATIONS, restoreFrom } from "./operations.ts";
+import { backUp, chooseDeletedKeyspace, insist, OPERATIONS, restoreFrom } from "./operations.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { DataWorld, Profile, WorldOptions } from "./world.ts";
 
@@ -138,6 +138,7 @@ class MixedRun {
       const restore = () => restoreFrom(world, backup, ++this.#generation);
       await this.#together([restore, ...this.#someFaults(2)]);
       // The restore undoes a deletion, so the earlier data must be served again.
+      if (hasDeletion) await pacer.wait(chooseDeletedKeyspace(world));
       await pacer.wait(this.#reopen(scratch));
     }
     if (backup || hasDiskFault || hasDeletion || prng.chance(0.3)) await this.#untilWhole();

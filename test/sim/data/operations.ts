@@ -172,6 +172,18 @@ export async function backUp({ cluster, events }: DataWorld): Promise<Bytes | un
   return concatBytes(...pages);
 }
 
+/** Once all nodes have reported, the operator overrules those that have a later keyspace. */
+export async function chooseDeletedKeyspace(world: DataWorld): Promise<void> {
+  const { cluster } = world.cadastre.client;
+  await insist(world, async () => {
+    while ((await cluster.getRestoreStatus({})).awaitedNodeIds.length > 0) await world.pass(500);
+    const { witnessNodeIds: overruledNodeIds } = await cluster.getRestoreStatus({});
+    if (overruledNodeIds === undefined) return;
+    world.events.say(`* the operator overrules ${overruledNodeIds.join(", ")}`);
+    await cluster.resumeGrants({ ownersStopped: false, acceptDataLoss: false, overruledNodeIds });
+  });
+}
+
 /** The servers stay down until every lease has run out, so the old owners have stopped. */
 export function restoreFrom(world: DataWorld, backup: Bytes, generation: number): Promise<void> {
   return world.inTurn(SERVERS, async () => {

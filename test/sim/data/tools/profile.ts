@@ -18,7 +18,7 @@ import { FAULT_MS, FAULTS } from "../faults.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS } from "../layout.ts";
 import { Load } from "../load.ts";
 import { keysOf } from "../mixed-profile.ts";
-import { backUp, insist, OPERATIONS } from "../operations.ts";
+import { backUp, chooseDeletedKeyspace, insist, OPERATIONS } from "../operations.ts";
 import { rejectionOf } from "../rejection.ts";
 import type { DataWorld, Profile } from "../world.ts";
 import {
@@ -207,6 +207,7 @@ class ToolRun implements Scene {
       const restore = () => restoreAmidMove(this, backup, this.#focus);
       await this.#together([restore, ...this.#some(0, 2, () => this.#strike())]);
       // The restore undoes a deletion, so the earlier data must be served again.
+      if (hasDeletion) await this.#wait(chooseDeletedKeyspace(world));
       await this.#wait(this.#reopen(scratch));
     }
     const hasDiskFault = prng.chance(0.15);
