@@ -43,6 +43,7 @@ export interface CheckInParts extends DeletionParts, OwnerContext {
   /** undefined: the store does not state its free space. */
   readonly room: Room | undefined;
   readonly refreshKeyspaces: () => void;
+  readonly onGeneration: (generation: number) => void;
 }
 
 export class CheckIns {
@@ -146,6 +147,7 @@ export class CheckIns {
     if (answer.knowsSlowNodes === true) links.slowness.olderShards.delete(group);
     else links.slowness.olderShards.add(group);
     if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
+    this.#with.onGeneration(answer.header.generation);
     this.#last = answer;
     this.#probes = answer.probes ?? [];
     if (links.probe(this.#probes).join() !== reached.join()) this.wake();

@@ -145,6 +145,7 @@ export class Mover implements RangeCopies {
       room: roomOf(context),
       owned,
       refreshKeyspaces: () => keyspaces.refresh(),
+      onGeneration: (generation) => this.positions?.noteGeneration(generation),
       isGrantedAfter: (range, revision) =>
         seat.holds().some((hold) => hold.epoch > revision && overlap(hold, range)),
       endCopies: (range, revision) => this.#receiver.endBefore(range, revision),

@@ -8,6 +8,7 @@ const KNOWN = [
   "1 replicas; move key-5 d; wipe d; accept",
   "1 replicas; backup; delete; create; write; restore 0",
   "1 replicas; rebuild; replace d",
+  "1 replicas; stop a; image d; write; rebuild; wait 40; revert d",
   "3 replicas; crash a; purge; rebuild; start a; create",
   "3 replicas; crash a; crash b; write; start a; start b; replace c",
 ];

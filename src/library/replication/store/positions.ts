@@ -63,6 +63,7 @@ export class PositionLog {
   /** The latest durable position, and how many writes the store had taken before it. */
   #marked: { readonly position: number; readonly writeCount: number };
   #isLogged = true;
+  #generation = 0;
 
   constructor(parts: Parts) {
     this.#with = parts;
@@ -86,6 +87,14 @@ export class PositionLog {
       this.#isLogged = answer?.isLogged === true;
       pauseMs = answer?.pauseMs ?? RETRY_MS;
     }
+  }
+
+  /**
+   * A new generation has no positions, and its first grant may be long in coming. So it counts as a
+   * write, and even an idle node logs a position in it.
+   */
+  noteGeneration(generation: number): void {
+    this.#generation = Math.max(this.#generation, generation);
   }
 
   /** The node has stopped serving and receiving. Never rejects. */
@@ -125,7 +134,7 @@ export class PositionLog {
   }
 
   get #writeCount(): number {
-    return this.#with.holdings.writeCount + this.#with.tail.writeCount;
+    return this.#with.holdings.writeCount + this.#with.tail.writeCount + this.#generation;
   }
 
   /** Raises the position if there were writes since the last time. False: the store has failed. */
