@@ -81,7 +81,7 @@ test("described ranges with holes are refused, and each hole of the ring is name
   expect(isImportable(map)).toBe(false);
   expect(map.ranges).toHaveLength(6);
   expect(map.owners).toHaveLength(4);
-  expect(kindsOf(map, "error").toSorted()).toEqual(["gap", "severalDatacenters"]);
+  expect(new Set(kindsOf(map, "error"))).toEqual(new Set(["gap", "severalDatacenters"]));
   const gaps = findingsOf(map, "gap").map((finding) => finding.message);
   expect(gaps).toHaveLength(6);
   expect(gaps[0]).toBe("nothing covers tokens -7999 to -500, between lines 2 and 3");

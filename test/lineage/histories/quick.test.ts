@@ -10,6 +10,8 @@ const KNOWN = [
   "1 replicas; rebuild; replace d",
   "1 replicas; stop a; image d; write; rebuild; wait 40; revert d",
   "3 replicas; crash a; purge; rebuild; start a; create",
+  "3 replicas; backup; purge; restore 0",
+  "3 replicas; backup; replace a; rebuild; image b; write; restore 0; wait 10; revert b",
   "3 replicas; crash a; crash b; write; start a; start b; replace c",
 ];
 

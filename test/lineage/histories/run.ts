@@ -98,8 +98,8 @@ class HistoryRun {
   /** The operator starts every node, and accepts a loss only where no other remedy is left. */
   async recover(): Promise<void> {
     for (const id of NODE_IDS) this.#start(id);
-    if (!(await this.#exists())) await this.take(["create"]);
     for (let round = 0; round < RECOVERY_ROUNDS; round++) {
+      if (!(await this.#exists())) await this.take(["create"]);
       await this.take(["wait", round === 0 ? "15" : "40"]);
       const { problems, verdict } = await this.#site.verdict();
       if (verdict === "healthy" && !this.#values.includes(UNSERVED)) {
