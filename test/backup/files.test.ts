@@ -59,10 +59,10 @@ async function restoreInto(dataDir: string, more: Partial<RestoreOptions> = {}, 
 
 test("only a trial is restored without a generation", async () => {
   const dir = freshDir();
-  await expect(restoreInto(dir, { generation: undefined })).rejects.toMatchObject({
-    message: expect.stringContaining("--generation is missing"),
-    remedy: expect.stringMatching(/^give 1 if .*cadastre backup status.*cadastre backup verify/),
-  });
+  const refused = restoreInto(dir, { generation: undefined });
+  await expect(refused).rejects.toThrow("--generation is missing");
+  const remedy = /^give 1 if .*cadastre backup status.*cadastre backup verify/;
+  await expect(refused).rejects.toHaveProperty("remedy", expect.stringMatching(remedy));
   expect(namesIn(dir)).toEqual([]);
   const trial = { generation: undefined, clusterId: TRIAL_ID_PREFIX.padEnd(32, "0") };
   expect(await restoreInto(dir, trial)).toMatchObject({ generation: 1 });

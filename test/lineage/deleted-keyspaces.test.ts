@@ -38,10 +38,11 @@ test.each(["", " --purge-data"])(
   async (flags) => {
     const site = await restoredBehindLaterData({}, flags);
     expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
-    const served = [..."ab"].flatMap((id) => there(site.node(id)).ranges());
+    const served = ["a", "b"].flatMap((id) => there(site.node(id)).ranges());
     expect(new Set(served.map(({ keyspace }) => keyspace))).toEqual(new Set(["other"]));
     const problem = (await site.verdict()).problems.find(({ kind }) => kind === "stateLost");
-    expect(problem).toMatchObject({ subject: "kv", cause: expect.stringMatching(LATER) });
+    expect(problem?.subject).toBe("kv");
+    expect(problem?.cause).toMatch(LATER);
     expect(problem?.remedy).toContain("cluster rebuild --generation 2");
     await site.kill();
     await site.rebuild(["a", "b"], { generation: 2 });
@@ -146,6 +147,8 @@ test("a node that comes after the rebuild has ended deletes its purged data", as
   await site.pass(10_000);
   await site.cli("backup resume --accept-data-loss");
   await site.untilRead(NOT_FOUND);
+  // Under the old floor, the purged keys would be in the new keyspace's namespace.
+  expect(site.node("a")?.ranges()[0]?.epochFloor).toBeGreaterThan(0);
   site.start("c");
   await site.until(async () => site.contents("c").length === 0);
   await site.untilHealthy();

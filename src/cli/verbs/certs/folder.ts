@@ -111,7 +111,7 @@ function writePair(paths: PairPaths, pair: KeyPair): void {
   for (const file of [paths.cert, paths.key]) {
     const problem = whyNotReplaceable(file);
     if (problem === undefined) continue;
-    const remedy = "move it away, or give another --dir";
+    const remedy = "give another --dir or another name";
     throw new CliError({ message: `cannot write ${file}: ${problem}`, remedy });
   }
   const suffix = `.${process.pid}.new`;

@@ -272,6 +272,7 @@ export class LeaseModel {
       case "reportCopies":
       case "reportEpochs":
       case "reportClaims":
+      case "reportPurges":
       case "resumeGrants":
       case "showEpochs":
       case "noteWitnesses":
