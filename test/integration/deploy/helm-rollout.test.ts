@@ -65,7 +65,7 @@ class Release {
   }
 }
 
-/** The chart as it was released up to 0.6.0, which left the strategy to the API server's default. */
+/** Up to 0.6.0, the chart left the strategy to the API server's default. */
 function chartWithoutStrategy(): string {
   const folder = freshFolder();
   cpSync(CHART, folder, { recursive: true });

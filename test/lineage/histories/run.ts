@@ -19,7 +19,7 @@ const SILENT_MS = 45_000;
 export const MINIMIZING_MS = 600_000;
 const RECOVERY_ROUNDS = 12;
 const LOSS_COMMAND =
-  /`cadastre (node re-onboard \w[^`]*|[^`]* --accept-data-loss[^`]*|backup resume --overrule[^`]*)`/g;
+  /`cadastre (node re-onboard \w[^`]*|[^`]* --(?:accept-data-loss|overrule)[^`]*)`/g;
 
 type Log = (line: string) => void;
 
