@@ -95,7 +95,7 @@ test("re-onboarding is refused while the node with the newest copy is down", asy
     /a has a complete copy of range \S+ from \S+ ago; start that node/,
   );
   const removed = await site.cli("node remove a --accept-data-loss --yes");
-  expect(removed.stdout).toMatch(/Starting empty in 1 range .*: no other node has a complete copy/);
+  expect(removed.stdout).toMatch(/Starting over in 1 range .*: no other node is known to have a/);
   await site.cli("node re-onboard b --yes");
   await site.untilRead(NOT_FOUND);
 });
@@ -131,6 +131,24 @@ test("an older image of the new owner wins over the still older copy of the sour
   await site.pass(30_000);
   expect((await site.cli("node re-onboard b --yes")).stdout).toMatch(/Unless its own is newer/);
   await site.untilRead("second");
+});
+
+test("a copy that an older image brings back on a former owner is found", async () => {
+  const site = await Site.filled("a", TWO_RANGES);
+  await site.pass(7_000);
+  const image = there(site.stores.get("a")).image();
+  site.start("b");
+  await site.until(async () => site.served("b") > 0, 120_000);
+  await site.pass(30_000);
+  await site.kill();
+  site.stores.set("a", image);
+  site.start("a");
+  await site.pass(40_000);
+  const { stdout } = await site.cli("node remove b --accept-data-loss --yes");
+  expect(stdout).toMatch(/Falling back in 1 range .*: the copy on a, which is of unknown age/);
+  await site.pass(20_000);
+  await site.cli("node re-onboard a --yes");
+  await site.untilRead("first");
 });
 
 /** Node b stores no epoch, so it receives a range and never accepts it. */

@@ -15,7 +15,7 @@ import type {
   ReportHoldingsRequest,
 } from "../../common/wire/api.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
-import { type Holding, isComplete } from "./holdings/holding.ts";
+import { type Holding, isComplete, isOutdated } from "./holdings/holding.ts";
 import { AwaitedCopiesCensus } from "./owner/awaited-copies.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
@@ -32,6 +32,7 @@ import { StoreError } from "./store/watched-store.ts";
 
 const CHECK_IN_MS = 1_000;
 const FINDINGS_MAX = 100;
+const OUTDATED_MAX = 64;
 
 type Finding = NonNullable<ReportHoldingsRequest["findings"]>[number];
 
@@ -56,6 +57,8 @@ export class CheckIns {
   readonly #deleting = new Set<string>();
   readonly #deleted: DeletionRef[] = [];
   readonly #awaited = new AwaitedCopiesCensus();
+  /** The copies from an older image that the shard has not heard of yet. */
+  readonly #outdated: Holding[];
   #isChecking = false;
   #last: CheckInAnswer | undefined;
   #probes: readonly Peer[] = [];
@@ -65,6 +68,7 @@ export class CheckIns {
   constructor(parts: CheckInParts, group: GroupId) {
     this.#with = parts;
     this.#group = group;
+    this.#outdated = parts.holdings.all().filter(isOutdated);
   }
 
   get isAnnounced(): boolean {
@@ -140,9 +144,16 @@ export class CheckIns {
     this.#emptyIds = new Set(empty);
     const { address } = endpoint;
     const awaitedCopies = this.#awaited.take(links.hasLost ? this.#with.owned.all() : [], group);
-    const ranges = { emptyRangeIds: empty, awaitedCopies };
+    const outdated = this.#outdated.slice(0, OUTDATED_MAX);
+    const ranges = {
+      emptyRangeIds: empty,
+      awaitedCopies,
+      outdatedCopies: outdated.map(toReported),
+    };
     const request = { owner, group, address, deleted, ...health, ...ranges };
     const answer = await client.moves.checkIn(request, { signal });
+    if (this.#outdated[0] === outdated[0]) this.#outdated.splice(0, outdated.length);
+    if (outdated.length > 0) this.wake();
     if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
     if (answer.knowsSlowNodes === true) links.slowness.olderShards.delete(group);
     else links.slowness.olderShards.add(group);

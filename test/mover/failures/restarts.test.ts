@@ -194,7 +194,7 @@ test("a copy whose deletion was ordered is served if it has become the last one"
   expect(await world.findings()).toEqual([]);
 });
 
-test("a deleted copy that an old image brings back is reported, and never served", async () => {
+test("a deleted copy that an old image brings back is deleted again, and never served", async () => {
   const world = await MoverWorld.start("ab");
   await world.append("apple", "1");
   const image = world.imageOf("a");
@@ -202,8 +202,9 @@ test("a deleted copy that an old image brings back is reported, and never served
   await world.append("apple", "2");
   await world.kill("a");
   await world.startFrom("a", image);
-  await world.pass(200);
-  expect(await world.findings()).toEqual(["a dataWithoutRight"]);
+  await world.until(() => world.contents("a")["apple"] === undefined);
+  await world.pass(2_000);
+  expect(await world.findings()).toEqual([]);
   await world.cadastre.client.moves.acceptStore({ nodeId: "a" });
   await world.move("a");
   expect(await world.read("apple")).toEqual({ nodeId: "a", value: "12" });

@@ -184,6 +184,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         emptyRangeIds: nodeIds,
         unacceptedStoreId: orNone(name),
         room: orNone(room),
+        outdatedCopies: orNone(holdings),
         awaitedCopies: orNone(some(fc.record({ keyspace: name, nodeId: name, rangeCount: group }))),
       }),
       answer: fc.record({ header, deletions, checkId: id, protocol, ...news }),

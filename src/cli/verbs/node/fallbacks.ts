@@ -56,7 +56,7 @@ export function fallbackText(fallback: LossFallback): string {
     ...(rangeCount > NAMED_RANGES_MAX ? ["..."] : []),
   ];
   const ranges = `${countText(rangeCount, "range")} (${named.join(", ")})`;
-  if (nodeId === undefined) return `${ranges}: no other node has a complete copy`;
+  if (nodeId === undefined) return `${ranges}: no other node is known to have a complete copy`;
   const age =
     ageMs === undefined
       ? "is of unknown age"

@@ -204,6 +204,6 @@ async function removeNode(
 }
 
 function removalLine(fallback: LossFallback): string {
-  const verb = fallback.nodeId === undefined ? "Starting empty" : "Falling back";
+  const verb = fallback.nodeId === undefined ? "Starting over" : "Falling back";
   return `${verb} in ${fallbackText(fallback)}.`;
 }

@@ -86,6 +86,10 @@ export interface CheckInRequest {
   /** It copies with its store's own tool, so only to nodes that do the same. */
   readonly usesOwnTool?: boolean | undefined;
   readonly awaitedCopies?: readonly AwaitedCopies[] | undefined;
+  /** The complete copies on an older image. Each process lists each once. */
+  readonly outdatedCopies?:
+    | readonly { readonly keyspace: string; readonly span: Span; readonly epoch: Epoch }[]
+    | undefined;
 }
 
 /** Ranges of the caller that serve no request until another node answers. */
@@ -140,6 +144,9 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     unacceptedStoreId: optional(name),
     room: optional(nodeRoom),
     usesOwnTool: flag,
+    outdatedCopies: optional(
+      list(message({ keyspace: name, span, epoch: uint64() }), { max: PROBES_MAX }),
+    ),
     awaitedCopies: optional(
       list(message({ keyspace: name, nodeId: name, rangeCount: uint32() }), { max: PROBES_MAX }),
     ),

@@ -150,11 +150,7 @@ function explainUnowned(
           "accept the loss with `cadastre node re-onboard`",
       );
     case "dataUntrusted":
-      return say(
-        "dataUntrusted",
-        `${verdict.nodeId} had its data but no longer has all of it; restore the data, or accept ` +
-          `the loss with \`${commandLine("node re-onboard", [verdict.nodeId])}\``,
-      );
+      return say("dataUntrusted", untrustedText(cluster, verdict.nodeId));
     case "anywhere": {
       const rules = forNewRanges(keyspace);
       const eligible = eligibleNodes(cluster, rules);
@@ -170,6 +166,17 @@ function explainUnowned(
       return say("noEligibleNode", `the only eligible node, ${only}, gave it up; start another`);
     }
   }
+}
+
+function untrustedText({ nodes }: ClusterView, nodeId: string): string {
+  const command =
+    nodes.get(nodeId)?.health === "down"
+      ? commandLine("node remove", [nodeId], { "accept-data-loss": true, yes: true })
+      : commandLine("node re-onboard", [nodeId]);
+  return (
+    `${nodeId} had its data but no longer has all of it; restore the data, or accept the loss ` +
+    `with \`${command}\``
+  );
 }
 
 function awaitDataText(

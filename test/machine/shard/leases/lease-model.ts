@@ -266,6 +266,7 @@ export class LeaseModel {
       case "noteEmpty":
       case "noteStore":
       case "acceptStore":
+      case "noteOldCopies":
       case "copyEmpty":
       case "recordFindings":
       case "dropCopies":

@@ -2,7 +2,8 @@
  * The commands of moves and range replicas. feature.ts has their stored forms.
  */
 
-import type { Incarnation, Revision } from "../../../../common/base/brands.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../common/base/brands.ts";
+import type { Span } from "../../../../common/base/span.ts";
 import type { ExpectedRange, Owner, RangeEpoch } from "../types.ts";
 import type {
   CopyProgress,
@@ -22,6 +23,7 @@ declare module "../commands.ts" {
       command:
         | StartMove
         | NoteEmpty
+        | NoteOldCopies
         | CopyEmpty
         | AbortMove
         | ReportCopies
@@ -126,4 +128,10 @@ export interface RecordFindings extends Owner {
 export interface MoveAnswered {
   readonly kind: "moveAnswered";
   readonly move: MoveRecord;
+}
+
+/** The complete copies that a node has found on an older image. From cluster version 8. */
+export interface NoteOldCopies extends Owner {
+  readonly kind: "noteOldCopies";
+  readonly copies: readonly (Span & { readonly keyspaceId: number; readonly epoch: Epoch })[];
 }

@@ -12,6 +12,7 @@ import {
 import {
   bool,
   brandedUint,
+  byteString,
   list,
   oneOf,
   optional,
@@ -30,7 +31,7 @@ import {
   revisionCodec,
 } from "../types.ts";
 import { cleanUp } from "./cleanup.ts";
-import { COPY_EVENTS, type CopyReport } from "./commands.ts";
+import { COPY_EVENTS, type CopyReport, type NoteOldCopies } from "./commands.ts";
 import { copyEmpty, noteEmpty } from "./empty-copies.ts";
 import { checkIn, recordFindings, startCheck } from "./movers.ts";
 import { abortMove, startMove } from "./moves.ts";
@@ -59,6 +60,7 @@ import {
   retiredCopyCodec,
 } from "./old-copies.ts";
 import { reportCopies } from "./reports.ts";
+import { noteOldCopies } from "./salvage.ts";
 import { afterRestore } from "./hooks.ts";
 
 const MOVE_BYTES = 256;
@@ -74,6 +76,13 @@ const copyReport = struct<CopyReport>({
   handOverRevision: revisionCodec,
   incarnation: brandedUint<Incarnation>(),
   why: text,
+});
+
+const imageCopy = struct<NoteOldCopies["copies"][number]>({
+  keyspaceId: uint,
+  startKey: byteString,
+  endKey: optional(byteString),
+  epoch: epochCodec,
 });
 
 function hasRange({ rangesById }: ShardState, rangeId: string): string | undefined {
@@ -145,6 +154,12 @@ export const MOVES: ShardFeature<"moves"> = {
       version: GROWTH_VERSION,
       fields: struct({ ...OWNER_FIELDS, rangeIds: list(text) }),
       apply: noteEmpty,
+    },
+    noteOldCopies: {
+      tag: 120,
+      version: DURABILITY_VERSION,
+      fields: struct({ ...OWNER_FIELDS, copies: list(imageCopy) }),
+      apply: (state, _scope, command) => noteOldCopies(state, command),
     },
     copyEmpty: {
       tag: 201,

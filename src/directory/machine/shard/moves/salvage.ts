@@ -5,12 +5,14 @@
  */
 
 import { defined } from "../../../../common/base/assert.ts";
-import type { Epoch } from "../../../../common/base/brands.ts";
-import { compareBytes } from "../../../../common/base/bytes.ts";
+import type { Epoch, Revision } from "../../../../common/base/brands.ts";
 import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
-import { spansOverlap } from "../../../../common/base/span.ts";
-import type { EntryScope, ShardState } from "../state.ts";
+import { type Span, spanIntersection, spansOverlap } from "../../../../common/base/span.ts";
+import { refused, type ShardResult } from "../answers.ts";
+import { liveSession } from "../ranges/ranges.ts";
+import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { RangeRecord, RangeSlot } from "../types.ts";
+import type { NoteOldCopies } from "./commands.ts";
 import { copyOf, departureOf, isDeleting, retire, unretire } from "./copies.ts";
 import { setCopies } from "./copy-changes.ts";
 import { hasCopiesProtocol, liveMover } from "./in-sync.ts";
@@ -19,6 +21,8 @@ import { filterList } from "./tables.ts";
 
 /** Any complete copy proves this epoch, and a missing or partial one does not. */
 const ANY_EPOCH = 1 as Epoch;
+/** One entry looks at no more ranges. */
+const NOTED_RANGES_MAX = 10_000;
 
 export interface Fallback extends OldCopy {
   readonly nodeId: string;
@@ -109,18 +113,50 @@ export function relist(
  */
 export function recallDeletions(state: ShardState, record: RangeRecord, nodeId: string): void {
   const { deletions, retired } = state.moves;
-  const { ranges } = defined(state.keyspaces.get(record.keyspaceId), "a range has a keyspace");
+  const keyspace = defined(state.keyspaces.get(record.keyspaceId), "a range has a keyspace");
   for (const order of (deletions.get(nodeId) ?? []).filter((one) => isAbout(one, record))) {
     const { departure, retiredEpoch: epoch } = order;
     const copy = { nodeId, epoch, keepUntilMs: 0, ...(departure && { departure }) };
-    const first = compareBytes(order.startKey, ranges.span.startKey) < 0 ? ranges.span : order;
-    let part = ranges.containing(first.startKey)?.record;
-    while (part !== undefined && spansOverlap(part, order)) {
+    for (const part of recordsIn(keyspace, order)) {
       const others = (retired.get(part.rangeId) ?? []).filter((one) => one.nodeId !== nodeId);
       if (copyOf(part, nodeId) === undefined) retired.set(part.rangeId, [...others, copy]);
-      part = part.endKey && ranges.containing(part.endKey)?.record;
     }
     filterList(deletions, nodeId, (one) => one !== order);
+  }
+}
+
+/**
+ * An older image may bring back copies that its node had deleted. They are retired again, so that
+ * a loss can fall back on them, and are deleted once their ranges are served.
+ */
+export function noteOldCopies(state: ShardState, command: NoteOldCopies): ShardResult {
+  const { nodeId } = command;
+  if (liveSession(state, command) === undefined) return refused("noSession", nodeId);
+  let leftCount = NOTED_RANGES_MAX;
+  for (const { epoch, keyspaceId, ...span } of command.copies) {
+    const keyspace = state.keyspaces.get(keyspaceId);
+    if (keyspace?.terms.dataKind !== "local" || epoch <= keyspace.epochFloor) continue;
+    for (const record of recordsIn(keyspace, span)) {
+      if (leftCount-- === 0) return { kind: "done" };
+      const known = state.moves.retired.get(record.rangeId) ?? [];
+      const isKnown =
+        [...record.replicas, ...known].some((one) => one.nodeId === nodeId) ||
+        isDeleting(state, record, nodeId);
+      // A range that lists no copies has never moved, so its data is still where it was.
+      if (isKnown || record.replicas.length === 0 || epoch > record.epoch) continue;
+      const departure = { revision: epoch as number as Revision, wallMs: 0 };
+      const copy = { nodeId, epoch, keepUntilMs: 0, departure };
+      state.moves.retired.set(record.rangeId, [copy, ...known]);
+    }
+  }
+  return { kind: "done" };
+}
+
+function* recordsIn({ ranges }: Keyspace, span: Span): Generator<RangeRecord> {
+  let key = spanIntersection(span, ranges.span)?.startKey;
+  for (let record; (record = key && ranges.containing(key)?.record); key = record.endKey) {
+    if (!spansOverlap(record, span)) return;
+    yield record;
   }
 }
 

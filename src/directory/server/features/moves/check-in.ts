@@ -23,6 +23,7 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
+import { oldCopiesNoteOf } from "./losses.ts";
 import { addressOf, hasCopiesVersion, readShard, sourceOf } from "./reading.ts";
 import { storeNewsOf, storeNoteOf } from "./stores.ts";
 import { copiesRefusedBy } from "./tool-room.ts";
@@ -43,6 +44,7 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const notes = [
     storeNoteOf(read.value, request) ?? [],
     emptyNoteOf(read.value, request) ?? [],
+    oldCopiesNoteOf(read.value, request) ?? [],
   ].flat();
   for (const note of notes) {
     const noted = await ask(groups, group, "done", { command: note }, context);

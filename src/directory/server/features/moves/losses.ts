@@ -11,6 +11,7 @@ import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { wallMsAt } from "../../../machine/shard/ledger/recording.ts";
+import type { NoteOldCopies } from "../../../machine/shard/moves/commands.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
 import {
   type Fallback,
@@ -82,6 +83,19 @@ export function refusePassedCopy(
     return refusal("UNTRUSTED", message, { metadata: { subject: rangeId, holder: holderId } });
   }
   return undefined;
+}
+
+/** undefined: the check-in has none, or the shard cannot store them yet. */
+export function oldCopiesNoteOf(
+  { root }: ViewSource,
+  { outdatedCopies = [], owner }: api.CheckInRequest,
+): NoteOldCopies | undefined {
+  if (outdatedCopies.length === 0 || root.version < DURABILITY_VERSION) return undefined;
+  const copies = outdatedCopies.flatMap(({ epoch, keyspace, span }) => {
+    const keyspaceId = root.keyspaceIds.get(keyspace);
+    return keyspaceId === undefined ? [] : { keyspaceId, ...span, epoch };
+  });
+  return { kind: "noteOldCopies", ...owner, copies };
 }
 
 function ageOf({ logTimeMs, shard }: ViewSource, copy: Fallback | undefined): number | undefined {
