@@ -23,9 +23,8 @@ type Images = Readonly<Record<State, Image | undefined>>;
 const IMAGES = new Map<number, Promise<Images>>();
 
 /** The combinations that do harm, as docs/reference/lineage.md lists them. */
-export function expectedHarms({ directory, replicas, servers, store }: Mistake): Harm[] {
+export function expectedHarms({ directory, servers, store }: Mistake): Harm[] {
   if (directory !== store) return [];
-  if (servers === "right" && store === "older" && replicas === 1) return ["lost"];
   if (servers === "empty" && store === "empty") return ["missing", "lost"];
   return servers === "other" && store === "other" ? ["lost"] : [];
 }
