@@ -24,7 +24,7 @@ export interface DeletionParts extends MoverContext {
 /** False: the range's owner could not be asked whether it lacks any of the data. */
 export async function deleteData(parts: DeletionParts, deletion: Deletion): Promise<boolean> {
   const { keyspace, span } = deletion;
-  if (deletion.isPurge === true) await parts.lineage?.history?.onPurge(deletion);
+  if (deletion.isPurge === true) await parts.lineage?.history.onPurge(deletion);
   for (const namespace of namespacesOf(parts, deletion)) {
     const range = { keyspace, namespace, span };
     const forks = await forksOfOwner(parts, deletion, range);

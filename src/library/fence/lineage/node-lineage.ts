@@ -52,8 +52,7 @@ export interface LineageParts {
 export class NodeLineage {
   /** undefined: the node has no store with a mover. */
   readonly storeSteps: StoreSteps | undefined;
-  /** Always set. It is optional because `SeatOptions` has released this type (decision 0098). */
-  readonly history?: NodeHistory;
+  readonly history: NodeHistory;
   readonly #with: LineageParts;
   #record: LineageRecord;
   /** The write that has made `#record` durable, or will. */
@@ -195,7 +194,7 @@ export class NodeLineage {
 
   onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
     this.#clusterLineage = lineage;
-    if (lineage === undefined || this.history?.lacksId) this.#doubts.wake();
+    if (lineage === undefined || this.history.lacksId) this.#doubts.wake();
   }
 
   /** False: the refusal is from another lineage, or from a shard that is behind the node's view. */
@@ -337,7 +336,7 @@ export class NodeLineage {
   /** A cluster gets its lineage at version 7, or after a restore from this very question. */
   async #awaitLineage(timers: Timers, stopped: AbortSignal): Promise<void> {
     for (let pauseMs = ASK_MS.first; !stopped.aborted;) {
-      if (this.#clusterLineage !== undefined && !this.history?.lacksId) {
+      if (this.#clusterLineage !== undefined && !this.history.lacksId) {
         await this.#doubts.pause(timers, undefined, stopped);
         pauseMs = ASK_MS.first;
       }
@@ -346,7 +345,7 @@ export class NodeLineage {
       const answer = await this.#ask(this.#record.lineage, [], stopped).catch(asCoordinationError);
       if (answer instanceof CoordinationError || answer?.isAdmitted !== true) continue;
       this.#clusterLineage = answer.lineage;
-      await this.history?.learn(answer);
+      await this.history.learn(answer);
       if (this.#localKeyspace !== undefined) await this.beforeLocalData(this.#localKeyspace);
     }
   }

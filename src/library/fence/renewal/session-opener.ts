@@ -57,12 +57,12 @@ export class SessionOpener {
       this.#hasReported = false;
       if (answer.reportEpochsFirst !== true) {
         const { generationId, header } = answer;
-        await lineage?.history?.enter(answer);
+        await lineage?.history.enter(answer);
         lineage?.onSessionOpened(answer);
         if (generationId !== undefined) noteGenerationId(client, header.generation, generationId);
         return answer;
       }
-      let purges = lineage?.history?.purges;
+      let purges = lineage?.history.purges;
       for (const part of inParts([...(epochs.marks?.() ?? [])])) {
         await client.ownership.reportEpochs({ owner, group, ...part, purges }, options);
         purges = undefined;
