@@ -8,6 +8,7 @@ const KNOWN = [
   "1 replicas; move key-5 d; wipe d; accept",
   "1 replicas; backup; delete; create; write; restore 0",
   "1 replicas; rebuild; replace d",
+  "1 replicas; move key-9 d; stop c; rebuild; wipe b; wait 40; replace d",
   "1 replicas; replace b; move key-21 a; wait 3; image a; wait 3; create; move key-9 d; wait 3; " +
     "write; wait 3; revert a; wait 40; replace d",
   "1 replicas; stop a; image d; write; rebuild; wait 40; revert d",

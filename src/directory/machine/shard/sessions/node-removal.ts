@@ -4,12 +4,13 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../../../common/base/brands.ts";
-import { PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, list, struct, text } from "../../../../common/base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { hasOtherCopyInSync } from "../moves/copies.ts";
 import { afterNodeRemoval } from "../moves/hooks.ts";
 import { isLastWithData } from "../moves/in-sync.ts";
+import { fallbackWithout, salvage } from "../moves/salvage.ts";
 import { addRanges, removeRanges } from "../ranges/by-node.ts";
 import { changeAll } from "../ranges/slots.ts";
 import type { RangeSet } from "../ranges/store/range-set.ts";
@@ -85,7 +86,9 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   const blocked = removeFromGate(state, nodeId, command.acceptsDataLoss);
   if (blocked !== undefined) return blocked;
   if (!command.acceptsDataLoss) withdrawClaims(state, scope, command);
+  const unlisted = unlistedWithFallback(state, waiting, nodeId);
   for (const ranges of waiting) giveUpData(state, scope, ranges);
+  for (const slot of unlisted) salvage(state, scope, slot, nodeId);
   afterNodeRemoval(state, scope, nodeId);
   fenceIncarnation(state, command);
   return { kind: "done" };
@@ -96,6 +99,21 @@ export function fenceIncarnation(state: ShardState, { incarnation, nodeId }: Own
   if ((state.incarnations.get(nodeId)?.incarnation ?? 0) > incarnation) return;
   const next = (incarnation + 1) as Incarnation;
   state.incarnations.set(nodeId, { incarnation: next, lastRenewal: undefined, isClosed: false });
+}
+
+/** After a restore a range lists no copies, and can still have retired ones to fall back on. */
+function unlistedWithFallback(
+  state: ShardState,
+  waiting: readonly RangeSet[],
+  removedId: string,
+): RangeSlot[] {
+  if (state.version < DURABILITY_VERSION) return [];
+  return Array.from(state.moves.retired.keys()).flatMap((rangeId) => {
+    const slot = state.rangesById.get(rangeId);
+    if (slot?.status.replicas.length !== 0 || !waiting.some((ranges) => ranges.has(slot)))
+      return [];
+    return fallbackWithout(state, slot.record, removedId) === undefined ? [] : [slot];
+  });
 }
 
 function giveUpData(state: ShardState, scope: EntryScope, ranges: RangeSet): void {
