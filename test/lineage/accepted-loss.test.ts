@@ -90,7 +90,7 @@ test("re-onboarding is refused while the node with the newest copy is down", asy
   site.start("b");
   await site.pass(40_000);
   const refused = await site.cli("node re-onboard b --yes");
-  expect(refused.exitCode).not.toBe(0);
+  expect([refused.exitCode, refused.stdout]).toEqual([4, ""]);
   expect(refused.stderr).toMatch(
     /a has a complete copy of range \S+ from \S+ ago; start that node/,
   );

@@ -66,7 +66,8 @@ test("once an older image is accepted, the disk that it replaced counts as the o
   older();
   site.start("a");
   await site.pass(30_000);
-  await site.cli("node re-onboard a --yes");
+  expect((await site.cli("node re-onboard a")).stderr).toContain("old values or none");
+  expect((await site.cli("node re-onboard a --yes")).stdout).toContain("image has old values");
   await site.untilRead("first");
   await site.writeAll("third");
   await site.pass(7_000);

@@ -50,7 +50,10 @@ export function grantAnswer(
 }
 
 /** The error of a grant that did not get through, with what is done and what is not. */
-export function incompleteError(report: GrantReport): CliError | undefined {
+export function incompleteError(
+  report: GrantReport,
+  again: string = "run it again with --only-unowned",
+): CliError | undefined {
   const { done, failed, notSent, error } = report;
   if (error === undefined) return undefined;
   const parts = [`${countText(done.length, "range")} done`];
@@ -64,15 +67,15 @@ export function incompleteError(report: GrantReport): CliError | undefined {
   if (error === "interrupted") {
     return new CliError({
       message: `interrupted: ${parts.join(", ")}`,
-      remedy: "run it again with --only-unowned to do the rest",
+      remedy: `${again} to do the rest`,
     });
   }
   const { exit, reason, message, remedy } = failureOf(error);
   return new CliError({
     message: `${parts.join(", ")}; ${ofOneCall(message)}`,
     remedy: isUnknown
-      ? "run it again with --only-unowned, which skips what was granted"
-      : (remedy ?? "correct the cause and run it again with --only-unowned to do the rest"),
+      ? `${again}, which skips what was granted`
+      : (remedy ?? `correct the cause and ${again} to do the rest`),
     exit,
     reason,
     cause: error,

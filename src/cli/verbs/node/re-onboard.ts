@@ -27,6 +27,9 @@ interface ReOnboardOptions {
   readonly yes?: boolean;
 }
 
+const OWN_DATA =
+  "It keeps what that store has of them. An older image has old values, of unknown age.";
+
 export function registerReOnboard(node: Command, context: CliContext, world: VerbWorld): void {
   const reOnboard = node
     .command("re-onboard")
@@ -91,6 +94,7 @@ async function reOnboardNode(
         onProgress: () => {},
       },
     );
+    if (report.done.length === 0 && report.error instanceof CoordinationError) throw report.error;
     // A grant accepts the store by itself.
     const storeAccepted =
       hasNewStore &&
@@ -110,6 +114,7 @@ async function reOnboardNode(
       text: () =>
         [
           `${nodeId} starts over with ${countText(rangeIds.length, "range")}${where}.`,
+          ...(storeAccepted && rangeIds.length > 0 ? [OWN_DATA] : []),
           ...taken
             .filter((one) => one.nodeId !== undefined)
             .map((one) => `Unless its own is newer, it falls back in ${fallbackText(one)}.`),
@@ -117,7 +122,7 @@ async function reOnboardNode(
     });
     context.setExitCode(exitOfReport(report));
     if (options.range === undefined) notePartial(context, listed);
-    const error = incompleteError(report);
+    const error = incompleteError(report, "run it again");
     if (error !== undefined) throw error;
   });
 }
@@ -134,7 +139,8 @@ function askFirst({ copies, hasNewStore, nodeId, rangeCount }: Loss): void {
   const count = countText(rangeCount, "range");
   const fallback = copies.length === 0 ? "" : `; it would fall back in ${copies.join("; and in ")}`;
   if (hasNewStore) {
-    const lost = rangeCount > 0 ? `, and start over with ${count}` : "";
+    const lost =
+      rangeCount > 0 ? `, and serve ${count} with what that has: old values or none` : "";
     throw new CliError({
       message: `${nodeId} would keep the store that has replaced its own${lost}${fallback}`,
       remedy: "mount its volume and restart it, or add --yes if the old store is gone for good",

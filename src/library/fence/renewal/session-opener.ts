@@ -57,7 +57,7 @@ export class SessionOpener {
       this.#hasReported = false;
       if (answer.reportEpochsFirst !== true) {
         const { generationId, header } = answer;
-        await lineage?.history.enter(answer);
+        if (lineage !== undefined) await lineage.history.enter(answer);
         lineage?.onSessionOpened(answer);
         if (generationId !== undefined) noteGenerationId(client, header.generation, generationId);
         return answer;

@@ -61,10 +61,10 @@ export class StoreAcceptance {
       );
     }
     return (
-      "the node's store is empty, or is not the one that it last used, so it serves no range " +
-      "whose data is missing there, and takes no sole copy; if the store's volume is not " +
-      "mounted, mount it and restart the node; if the old store is gone for good, run " +
-      `\`${this.#command}\``
+      "the node's store is empty, an older image, or not the one that it last used, so it " +
+      "serves no range whose data is missing there, and takes no sole copy; if the store's " +
+      "volume is not mounted, mount it and restart the node; if the old store is gone for " +
+      `good, run \`${this.#command}\``
     );
   }
 

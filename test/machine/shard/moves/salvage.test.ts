@@ -57,6 +57,20 @@ test("the copy that was in sync last wins, and an unfinished one on a dead node 
   expect(shard.copies(rangeId)).toBe("");
 });
 
+test.each(["is aborted", "is under way"])(
+  "a move back that %s does not hide the old copy",
+  (how) => {
+    const { rangeId, shard } = atVersion();
+    shard.moveTo(rangeId, "b", "settle");
+    shard.start(rangeId, "a", { cause: "reverse" });
+    if (how === "is aborted") shard.report(rangeId, "a", "failed");
+    for (const nodeId of ["a", "b"]) shard.running.delete(nodeId);
+    shard.kill("b");
+    shard.remove("b", true);
+    expect(shard.copies(rangeId)).toBe("a");
+  },
+);
+
 test("a range goes back to the source when the receiver refuses it, but not once it was served", () => {
   const { epoch, rangeId, shard } = atVersion();
   const move = shard.moveTo(rangeId, "b", "cutover");

@@ -58,6 +58,9 @@ export function departureOf(
   const hasGivenUp =
     untrustedNodeId(state, record) === nodeId ||
     state.moves.lost.get(record.rangeId)?.some((one) => one.nodeId === nodeId) === true;
+  // A copy that is being built on an old one is at least what that was.
+  const old = state.moves.retired.get(record.rangeId)?.find((one) => one.nodeId === nodeId);
+  if (!copy.inSync && old !== undefined) return old.departure;
   if (!copy.inSync || hasGivenUp) return NEVER_COMPLETE;
   return { revision: state.revision, wallMs: Math.max(0, wallMsAt(state, state.timeMs)) };
 }

@@ -3,6 +3,7 @@
  * (reports.ts), every entry reviews it (review.ts), and cleanup.ts finishes it.
  */
 
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
 import { isClosed, isSuperseded, keyspaceOf, ownerOf, setSuccessor } from "../ranges/ranges.ts";
@@ -181,7 +182,8 @@ function withOwnCopy(record: RangeRecord): RangeRecord {
 function addCopy(state: ShardState, scope: EntryScope, slot: RangeSlot, nodeId: string): void {
   const { epoch, replicas } = withOwnCopy(slot.record);
   const copy = { nodeId, inSync: false, copyId: scope.revision, syncedEpoch: epoch };
-  unretire(state, slot.record, nodeId);
+  // An old copy stays on record until the new one is in sync. None that is listed is deleted.
+  if (state.version < DURABILITY_VERSION) unretire(state, slot.record, nodeId);
   setCopies(state, scope, slot, [...replicas, copy]);
 }
 

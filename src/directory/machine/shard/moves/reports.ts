@@ -9,7 +9,7 @@ import { endOwnership, grantToSuccessors, liveSuccessor } from "../ranges/ranges
 import type { EntryScope, ShardState } from "../state.ts";
 import type { RangeSlot } from "../types.ts";
 import type { CopyReport, ReportCopies } from "./commands.ts";
-import { copyOf, retire } from "./copies.ts";
+import { copyOf, retire, unretire } from "./copies.ts";
 import { liftFor, setCopies } from "./copy-changes.ts";
 import { failCopy, forgetExpiredStalls, type Reported, stepDown, withdraw } from "./faults.ts";
 import { usesOwnTool } from "./in-sync.ts";
@@ -160,5 +160,6 @@ function swapCopies(state: ShardState, scope: EntryScope, slot: RangeSlot, move:
     .filter(({ nodeId }) => nodeId !== fromNodeId)
     .map((copy) => (copy.nodeId === toNodeId ? { ...copy, inSync: true } : copy));
   setCopies(state, scope, slot, replicas, move);
+  unretire(state, record, toNodeId);
   if (isListed) retire(state, record, fromNodeId, options.settleMs);
 }
