@@ -81,7 +81,10 @@ export class Probes {
       what === "get"
         ? await this.#stub.get(claim, key, TIMEOUT_MS)
         : await this.#stub.put(claim, { operation, key, value: utf8ToBytes("v") }, TIMEOUT_MS);
-    const refused = answer.ok ? undefined : answer.error.refusal.reason;
+    // The keyspace is not local, so that only the lease keeps the old owner out. Its store takes no
+    // write there, but says so only after the last check of the lease.
+    const { message = "", reason } = answer.ok ? {} : answer.error.refusal;
+    const refused = message.includes("the store takes no write") ? undefined : reason;
     const earliestMs = this.#node.awakeFrom(sentMs);
     const heard = { nodeId, what, epoch, earliestMs, heardMs: performance.now(), refused };
     this.#heard.push(heard);
