@@ -69,16 +69,23 @@ test("a cluster at version 7 stops too", async () => {
   expect((await site.verdict()).kinds).toContain("stateLost kv");
 });
 
-test("a restore undoes a deletion if the later keyspace was never written", async () => {
-  const site = await Site.filled("abc", { keyspace: { replicas: 3 } });
-  const backup = await site.backup();
-  await recreate(site, "abc");
-  await site.kill();
-  await site.restore(backup);
-  for (const id of "abc") site.start(id);
-  await site.untilRead("first");
-  await site.untilHealthy();
-});
+test.each([1, 3])(
+  "a restore undoes a deletion if nothing was written since (%i)",
+  async (replicas) => {
+    const site = await Site.filled("abc", { keyspace: { replicas } });
+    const backup = await site.backup();
+    await recreate(site, "abc");
+    // The empty ranges of the later keyspace change hands.
+    await site.drain("a");
+    await site.cli("node undrain a");
+    await site.pass(120_000);
+    await site.kill();
+    await site.restore(backup);
+    for (const id of "abc") site.start(id);
+    await site.untilRead("first");
+    await site.untilHealthy();
+  },
+);
 
 test.each(["ab", "ba"])("a late node with a later keyspace stops rebuilds by %s", async (order) => {
   const site = await Site.filled("a");

@@ -36,7 +36,7 @@ import { keepIfPassedOver } from "../store/kept-copies.ts";
 import { isEmpty } from "../store/reading.ts";
 import { ignoresVoids, StagedPatch } from "../store/staged-patch.ts";
 import { touchedBy } from "../store/trail.ts";
-import { type Fork, isSameState } from "../holdings/version.ts";
+import { type Fork, isSameState, UNWRITTEN } from "../holdings/version.ts";
 import { answer, type QuestionedCopy } from "./answers.ts";
 import { checkInside, withAgedVoid } from "./batches.ts";
 import type { Freshness } from "./owners.ts";
@@ -312,9 +312,11 @@ export class Receiver {
     }
     session.wasLevel ||= catchUp?.isLevel ?? batch.isCurrent;
     const { copyId, epoch, ownerId: nodeId } = session.open;
-    const version = catchUp?.base ?? { nodeId, epoch, from, to };
     const known =
       batch.isComplete && catchUp?.isLog !== false ? this.#copyOf(session, span) : undefined;
+    // A live batch without changes, as at a hand-over, leaves an unwritten copy unwritten.
+    const isUnwritten = !catchUp && changes.length === 0 && isSameState(known?.version, UNWRITTEN);
+    const version = isUnwritten ? UNWRITTEN : (catchUp?.base ?? { nodeId, epoch, from, to });
     const isSame = changes.length === 0 && isSameState(known?.version, version);
     let trail = known?.trail;
     if (known !== undefined && !isSame) {
