@@ -199,6 +199,14 @@ test("after an orderly shutdown, two of three nodes serve every write", async ()
   expect(await site.tryWrites("more")).toEqual(KEYS.map(() => "more"));
 });
 
+test("a member that the next request would drop is not awaited", async () => {
+  const site = await Site.filled("abc", { keyspace: { replicas: 3 } });
+  for (const id of "bc") await leave(site, id);
+  await site.pass(15_000);
+  expect((await site.verdict()).kinds.join()).not.toContain("copyAwaited");
+  expect(await values(site)).toEqual(["first"]);
+});
+
 test("a clean stop vouches across further clean restarts", async () => {
   const site = await stoppedInTurn();
   site.start("b");

@@ -33,8 +33,9 @@ export class AwaitedCopiesCensus {
  * may lack a write, if the keyspace's minimum keeps that member listed.
  */
 function awaitedIdsOf({ hasEnded, isReady, members, wroteAt }: ReplicatedRange): string[] {
-  if (hasEnded || (isReady && !members.refusesWrites)) return [];
-  return members.fellows
-    .filter(({ acknowledged, link }) => link.isLost && (!isReady || acknowledged < wroteAt))
-    .map(({ name }) => name.nodeId);
+  const awaited = members.fellows.filter(
+    ({ acknowledged, link }) => link.isLost && (!isReady || acknowledged < wroteAt),
+  );
+  if (hasEnded || (isReady && awaited.length <= members.spareCount)) return [];
+  return awaited.map(({ name }) => name.nodeId);
 }

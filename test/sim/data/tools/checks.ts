@@ -28,8 +28,12 @@ export function checkOwners({ world }: Scene, { load }: ToolLoad): void {
 
 /** Checks that no move joins the two kinds of node, and counts the steps and causes of moves. */
 export function checkMoves({ world }: Scene, counted: Set<string>): void {
-  for (const { moves } of world.map.shards.values()) {
+  for (const { moves, untrusted } of world.map.shards.values()) {
     for (const move of [...moves.finished.values(), ...moves.unfinished()]) {
+      // The range goes back to its source then, which would hide a release that came too early.
+      const mark = move.reason.endsWith("went back") ? untrusted.get(move.rangeId) : undefined;
+      if (mark?.nodeId === move.toNodeId && mark.epoch > move.epoch)
+        must(false, WRITES_KEPT, `${describeMove(move)} was cut over to an incomplete copy`);
       const isOfTools = isToolNode(move.senderId);
       if (isOfTools !== isToolNode(move.toNodeId))
         must(false, LIKE_MOVERS, `${describeMove(move)} joins two kinds of mover`);
