@@ -161,6 +161,19 @@ test("a node that writes all the time logs its position every five seconds", asy
   expect(site.cluster.root.revision - revision).toBeLessThanOrEqual(7);
 });
 
+test("a store that replicates by itself logs no position, and restarts without an alarm", async () => {
+  const site = new Site();
+  const mover = { position: async () => 7, hasReached: async () => true, drop: async () => {} };
+  for (const stop of [leave, (one: Site) => one.kill("a"), leave]) {
+    site.start("a", { mover });
+    await site.until(async () => site.served("a") === 8);
+    await site.writeAll("first");
+    await site.pass(10_000);
+    expect([(await site.verdict()).kinds, logged(site, "a")]).toEqual([[], undefined]);
+    await stop(site, "a");
+  }
+});
+
 test("a cluster that is held at version 7 logs no position, and its nodes restart", async () => {
   const site = await Site.filled("a", { versionOf: () => 7 });
   await leave(site, "a");

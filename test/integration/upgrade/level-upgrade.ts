@@ -14,6 +14,7 @@ import {
 } from "../../compat/counters/counters.ts";
 import {
   CLUSTER_VERSIONS,
+  LAST_RELEASE,
   type Release,
   moduleOf,
   releasedBuild,
@@ -135,6 +136,18 @@ export async function testLevelUpgrade(release: Release): Promise<void> {
       await nodes.start("c", TODAY);
       await nodes.handOver(["c"]);
     });
+  });
+
+  test("a library that is rolled back and forward again is not taken for an older image", async () => {
+    for (const build of release === LAST_RELEASE ? [released, TODAY] : [TODAY]) {
+      await expectReplayedAfter(async () => {
+        expect(await nodes.stop("c", "SIGTERM")).toBe(0);
+        await nodes.start("c", build);
+        await nodes.handOver(["c"]);
+      });
+    }
+    const { problems } = await today.client.directory.getVerdict({});
+    expect(problems.map(({ kind }) => kind)).not.toContain("storeReplaced");
   });
 
   test("the old release's CLI and library accept today's cluster version", async () => {

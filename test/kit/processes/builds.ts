@@ -22,7 +22,7 @@ export type Release = (typeof RELEASES)[number];
 /** The release that mixed clusters and benchmarks run beside this build. */
 export const LAST_RELEASE: Release = "0.6.0";
 /** The last release whose cluster version is below today's. */
-export const LAST_OF_OLDER_VERSION: Release = "0.5.0";
+export const LAST_OF_OLDER_VERSION: Release = "0.6.0";
 export const COMMITS: Readonly<Record<Release, string>> = {
   "0.1.0": "87d69fa",
   "0.2.0": "951a730f",
