@@ -110,8 +110,8 @@ test("a route cache opens without its watch, and looks keys up on demand", async
   const nodes = new library.NodeStubs();
   onTestFinished(() => routes.close().then(() => nodes.close()));
   const values = new library.DemoClient({ routes, nodes, clientId: "old", deadlineMs: WAIT_MS });
-  const written = await Promise.all(KEYS.map((key) => values.put(key, key)));
-  expect(written.map(({ route }) => route.descriptor)).toEqual(await listed());
+  const read = await Promise.all(KEYS.map((key) => values.get(key)));
+  expect(read.map(({ route }) => route.descriptor)).toEqual(await listed());
   expect(routes.stats().watchAgeMs).toBeUndefined();
 });
 

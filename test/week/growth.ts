@@ -27,6 +27,7 @@ export const LIMITED = {
   "ShardMapCache.#keyspaces": "1,000 keyspaces",
   "KeyspaceKinds.#kinds": "1,000 keyspaces",
   "NodeLineage.#record.layouts": "128 keyspaces",
+  "NodeLineage.#record.purges": "1,000 names",
   "NodeLineage.#record.seen.epochs": "128 epochs",
   "process.recentTexts": "a cache of 4,096 texts",
   "process.ENDPOINTS": "a cache of 16,384 addresses",

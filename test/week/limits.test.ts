@@ -27,6 +27,7 @@ import { UnknownEpochs } from "../../src/library/fence/guard/unknown-epochs.ts";
 import { HoldTable } from "../../src/library/fence/leases/hold-table.ts";
 import { WatchView } from "../../src/library/fence/leases/watch-view.ts";
 import { KeyspaceKinds, withLayouts } from "../../src/library/fence/lineage/keyspace-kinds.ts";
+import { NodeHistory } from "../../src/library/fence/lineage/node-history.ts";
 import { withEpochs } from "../../src/library/fence/lineage/seen-epochs.ts";
 import { SeatEventQueue } from "../../src/library/fence/seat-events.ts";
 import { endpointOf } from "../../src/library/http/client/endpoint.ts";
@@ -203,6 +204,17 @@ const LIMITS: Record<Holder, Limit> = {
       const kind = { epochFloor: 0, generation: 0, keys: "range", isLocal: true };
       const kinds = upTo(count).map((at) => ({ ...kind, keyspace: `k${at}` }));
       return withLayouts([], kinds).length;
+    },
+  },
+  "NodeLineage.#record.purges": {
+    most: 1_000,
+    async fill(count) {
+      const record = { lineage: "l" } as never;
+      const note = async (change: object) => void Object.assign(record, change);
+      const history = new NodeHistory({} as never, () => record, note);
+      for (const at of upTo(count))
+        await history.onPurge({ deletionId: 1, keyspace: `k${at}` } as never);
+      return there(history.purges).length;
     },
   },
   "NodeLineage.#record.seen.epochs": {
