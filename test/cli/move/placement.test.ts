@@ -164,7 +164,11 @@ test("a range that was re-onboarded to a node that died at once waits for that n
   await operator.wait(11_000);
   await movers.kill("c");
   const rangeId = await operator.firstRangeId("kv");
-  await operator.must(`node re-onboard c --range ${rangeId} --yes`);
+  const reOnboard = `node re-onboard c --range ${rangeId} --yes`;
+  // b fell behind just before a died, and the repair that began on its copy was aborted.
+  expect((await operator.run(reOnboard)).stderr).toContain("b has a complete copy");
+  await operator.must("node remove b --accept-data-loss --yes");
+  await operator.must(reOnboard);
   await operator.wait(20_000);
   await movers.start("d", "c");
   expect(await movers.layout()).toEqual(["c:cd"]);
