@@ -151,6 +151,33 @@ test("a copy that an older image brings back on a former owner is found", async 
   await site.untilRead("first");
 });
 
+test("an older image that returns after its range has started empty is set aside", async () => {
+  const site = await Site.filled("a", TWO_RANGES);
+  await site.pass(7_000);
+  const image = there(site.stores.get("a")).image();
+  site.start("b");
+  await site.until(async () => site.served("b") > 0, 120_000);
+  await site.pass(30_000);
+  await site.kill("b");
+  await site.pass(40_000);
+  expect((await site.cli("node remove b --accept-data-loss --yes")).stdout).toMatch(
+    /Starting over/,
+  );
+  site.start("c");
+  await site.drain("a");
+  // Old copies are ordered deleted only where the range has moved since it started empty.
+  site.start("d");
+  await site.drain("c");
+  await site.pass(30_000);
+  await site.kill("a");
+  site.stores.set("a", image);
+  site.start("a");
+  await site.pass(60_000);
+  const { stdout } = await site.cli("range check");
+  expect(stdout).toMatch(/^a .*a copy was set aside$/m);
+  expect(stdout).toContain(": 1 difference");
+});
+
 /** Node b stores no epoch, so it receives a range and never accepts it. */
 async function receiverHangs(options = {}) {
   const site = await Site.filled("a", { ...TWO_RANGES, ...options });
