@@ -101,6 +101,7 @@ export function connect(
       revocations,
     }),
     tls: files,
+    revocations,
     member: randomUUID(),
     sharesPorts: cluster.isWorker,
     localNodes,

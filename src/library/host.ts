@@ -11,6 +11,7 @@ import type { NodeData } from "./fence/stores/node-data.ts";
 import type { NodeAgent } from "./http/client/node-agent.ts";
 import type { MoverLimits } from "./replication/limits.ts";
 import type { OpenTransfer } from "./replication/ports.ts";
+import type { RevocationSource } from "../common/tls/revoked-peer.ts";
 import type { TlsFiles } from "../common/tls/tls-files.ts";
 import type { Log } from "./observe/log.ts";
 
@@ -23,6 +24,8 @@ export interface Host {
   readonly agent: NodeAgent;
   /** The files of `connect`'s option `tls`. */
   readonly tls?: TlsFiles | undefined;
+  /** The cluster's revocation list, if there is `tls`. */
+  readonly revocations?: RevocationSource | undefined;
   /** Writes to `connect`'s option `logger`. */
   readonly log?: Log | undefined;
   /** The member name that this connection's workers state. No other connection has it. */

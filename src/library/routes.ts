@@ -9,6 +9,7 @@ import { failed, type Result } from "../common/base/result.ts";
 import type { Span } from "../common/base/span.ts";
 import { knownOptions, warnOfIgnored } from "../common/base/text/unknown-options.ts";
 import { callInChain, isInChain } from "./call-chain.ts";
+import { CallerProofs, PROOF_HEADER } from "./caller-proof.ts";
 import { callNode } from "./client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "./client/options/option-names.ts";
 import type { CachedRoute } from "./client/routing/map/packed-route.ts";
@@ -87,7 +88,11 @@ export interface GrpcTarget {
   readonly deadline: number;
 }
 
-type SendTo<Value> = (to: Target, control?: AttemptControl) => Promise<Result<Value, Signal>>;
+interface ProvenTarget extends Target {
+  readonly proof?: string | undefined;
+}
+
+type SendTo<Value> = (to: ProvenTarget, control?: AttemptControl) => Promise<Result<Value, Signal>>;
 
 /** Every method that sends throws a RouteError if no owner has answered by the deadline. */
 export class Routes {
@@ -98,6 +103,7 @@ export class Routes {
   readonly #maxResponseBytes: number;
   readonly #streams: OpenStreams;
   readonly #ids: OperationIds;
+  readonly #proofs: CallerProofs;
   readonly #onClosed: () => void;
 
   constructor(
@@ -115,6 +121,7 @@ export class Routes {
       RouteCache.isDeposed(cache, to, quietMs),
     );
     this.#ids = new OperationIds(cache.keyspace, host.clock);
+    this.#proofs = new CallerProofs(host);
     this.#onClosed = countRoutes(host, cache.keyspace);
   }
 
@@ -213,8 +220,7 @@ export class Routes {
     start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
     options: SendOptions = {},
   ): Promise<Answer> {
-    const send = (to: Target, control?: AttemptControl): Promise<Result<Answer, Signal>> =>
-      callTarget(to, start, control);
+    const send: SendTo<Answer> = (to, control) => callTarget(to, start, control);
     warnOfSendOptions(options, this.#host.log);
     return (await this.#route(key, send, options)).value;
   }
@@ -301,11 +307,15 @@ export class Routes {
     let key = keyToBytes(given);
     if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
     let chainOf: (() => string) | undefined;
+    // A proxy sends for its callers, and an application's own transport has no place for a proof.
+    const prove = isCallersSend ? undefined : this.#proofs.forCall();
+    const tried = prove && this.#proofs.whenTried();
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
       const claim = checkClaim({ keyspace: this.keyspace, key, callChain: chainOf?.(), ...to });
-      if (claim.ok) return send({ claim: claim.value, ...to }, control);
-      return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
+      if (!claim.ok) return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
+      if (prove === undefined) return send({ claim: claim.value, ...to }, control);
+      return send({ claim: claim.value, proof: prove(claim.value), ...to }, control);
     };
     const parent = RunningHandler.current();
     const isWrite = !isRead && maxStalenessMs === 0;
@@ -327,13 +337,14 @@ export class Routes {
       ownerTakesTurn,
       isPosition,
     };
-    const call = (): Promise<Routed<Value>> =>
+    const run = (): Promise<Routed<Value>> =>
       this.#observer.request(attempt, (observed) => this.#cache.withReplica(key, observed, limits));
+    const call = tried === undefined ? run : (): Promise<Routed<Value>> => tried.then(run);
     const start = naming === undefined ? call : (): Promise<Routed<Value>> => naming.run(call);
-    if (parent === undefined) return start();
+    if (parent === undefined && tried === undefined) return start();
     // The call may start later, and the caller may reuse its bytes as soon as we return.
     if (key === given) key = Buffer.from(key);
-    if (!isInChain(parent)) return start();
+    if (parent === undefined || !isInChain(parent)) return start();
     return callInChain(parent, (found) => {
       chainOf = found;
       return start();
@@ -343,11 +354,17 @@ export class Routes {
 
 /** One attempt of a unary call, with the claim in its metadata. */
 export function callTarget<Answer>(
-  { address, claim, timeoutMs }: Pick<Target, "address" | "claim" | "timeoutMs">,
+  {
+    address,
+    claim,
+    proof,
+    timeoutMs,
+  }: Pick<ProvenTarget, "address" | "claim" | "proof" | "timeoutMs">,
   start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
   control?: AttemptControl,
 ): Promise<Result<Answer, Signal>> {
   const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
+  if (proof !== undefined) metadata.set(PROOF_HEADER, proof);
   const to = {
     address: withoutScheme(address),
     metadata,

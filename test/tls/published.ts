@@ -18,7 +18,7 @@ export class Publisher {
     ask: ({ knownDigests }) => this.#answer(knownDigests),
     clock: this.clock,
     timers: this.clock,
-    onUnsupported: (fields) => void this.warnings.push(fields),
+    onRefused: (fields) => void this.warnings.push(fields),
   });
 
   /** Resolves when the feed has asked again. */

@@ -6,6 +6,7 @@
 import { once } from "node:events";
 import { defined } from "../../common/base/assert.ts";
 import type { RangeRecord } from "../../common/wire/api.ts";
+import { sleep } from "../../library/client/wait.ts";
 import { toError } from "../../library/errors.ts";
 import { StorageNode } from "../../library/node/storage-node.ts";
 import { OWN_SERVICE, upstreamSender } from "../../library/proxy/service/upstream.ts";
@@ -13,6 +14,7 @@ import type { JoinOptions, OwnedRange, ProxyListener, ShardingOptions } from "..
 import { LogLimit } from "../../directory/net/log-limit.ts";
 import type { Logger } from "../../directory/replica/ports.ts";
 import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
+import { bypassError } from "./bypass.ts";
 import type { Upstream } from "./call-service.ts";
 import type { Command } from "./child/protocol.ts";
 import { Supervisor } from "./child/supervisor.ts";
@@ -33,12 +35,18 @@ import type { ServiceFacts } from "./surface.ts";
 
 /** A planned restart counts as a fault after this time, and three times that of the first start. */
 const RESTART_MS = 30_000;
+/** The service may be replaced by one that listens elsewhere. */
+const BYPASS_EVERY_MS = 5_000;
 
 export interface ServiceNodeOptions extends MemoryOptions, StopTimes {
   readonly id: string;
   readonly routing: ShardingOptions;
   /** host:port. It is needed unless there is a command. */
   readonly upstream?: string | undefined;
+  /** The addresses of the sidecar's own ports. */
+  readonly listen?: string | undefined;
+  readonly http?: string | undefined;
+  readonly allowBypass?: boolean | undefined;
   readonly command?: Command | undefined;
   readonly healthPath?: string | undefined;
   readonly healthTimeoutMs: number;
@@ -132,6 +140,9 @@ export class ServiceNode implements Backend {
     }
     if (signal.aborted) return undefined;
     this.#firstStartMs = performance.now() - startMs;
+    const bypass = await this.#bypass();
+    if (bypass !== undefined) throw bypass;
+    void this.#watchBypass();
     if (before?.length && unowned)
       guard.untouched = new Untouched(before, await unowned(), systemClock);
     const node = await join({
@@ -202,6 +213,21 @@ export class ServiceNode implements Backend {
       return (this.#hooks = new Hooks({ ...options, isPastFlush }, ranges));
     });
     this.#hooks?.onService(health.state ?? "gone");
+  }
+
+  async #bypass(): Promise<Error | undefined> {
+    const { allowBypass, http, listen, upstream: given } = this.#options;
+    if (allowBypass === true || this.#health.state !== "ready") return undefined;
+    const { address: upstream } = this.#upstream;
+    return bypassError({ upstream, own: [listen, http], hasVariables: given === undefined });
+  }
+
+  async #watchBypass(): Promise<void> {
+    for (const { signal } = this.#left; !signal.aborted;) {
+      await sleep(systemTimers, BYPASS_EVERY_MS, signal);
+      const bypass = signal.aborted ? undefined : await this.#bypass();
+      if (bypass !== undefined) return this.#fail(bypass);
+    }
   }
 
   #restart(): void {

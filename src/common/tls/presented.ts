@@ -97,7 +97,7 @@ export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number
 }
 
 /** The other side's certificate, followed by its issuers if it was verified. */
-function chainOn(socket: TLSSocket): readonly X509Certificate[] {
+export function chainOn(socket: TLSSocket): readonly X509Certificate[] {
   const chain: X509Certificate[] = [];
   let next: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(
     socket.authorized,

@@ -11,8 +11,10 @@ import { type Revocable, serialEntry } from "./revocations.ts";
 
 /** The cluster's revocation list, as a process other than a server has it. */
 export interface RevocationSource {
-  /** Whether a server has given its list, or has turned out to be too old to give one. */
+  /** Whether a server has given its list. */
   readonly isKnown: boolean;
+  /** None has, and one has refused to. Unlike an outage, that does not end by itself. */
+  readonly isWithheld?: boolean;
   whenKnown(): Promise<void>;
   /** Resolves when the first request for the list has ended, or has taken a second. */
   whenTried(): Promise<void>;
@@ -36,6 +38,8 @@ export function watchPeer(
   { certificate, nodeId, socket }: PeerOnSocket,
 ): TlsError | undefined {
   if (source === undefined) return undefined;
+  if (source.isWithheld === true)
+    return new TlsError("the servers refuse to give their revocation list, so no node is trusted");
   const named = identityInNames(certificate.subjectaltname);
   const serial = serialEntry(certificate.serialNumber);
   const credentials: Revocable[] = [{ identity: named.ok ? named.value : undefined, serial }];

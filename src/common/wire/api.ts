@@ -9,6 +9,7 @@ export type * from "./rpcs/bounds.ts";
 export type * from "./rpcs/common.ts";
 export type * from "./rpcs/copies.ts";
 export type * from "./rpcs/cluster/stores.ts";
+export type * from "./rpcs/cluster/caller-secret.ts";
 export type * from "./rpcs/cluster/data-passes.ts";
 export type * from "./rpcs/grant-each.ts";
 export type * from "./rpcs/grants.ts";

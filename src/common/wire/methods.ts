@@ -8,6 +8,7 @@ import { type CallRules, type MethodRow, type ServiceName, SERVICES } from "./rp
 import * as backups from "./rpcs/cluster/backups.ts";
 import * as balancer from "./rpcs/balancer.ts";
 import * as bounds from "./rpcs/bounds.ts";
+import * as callerSecret from "./rpcs/cluster/caller-secret.ts";
 import * as dataPasses from "./rpcs/cluster/data-passes.ts";
 import * as grantEach from "./rpcs/grant-each.ts";
 import * as grants from "./rpcs/grants.ts";
@@ -36,6 +37,7 @@ import * as moves from "./rpcs/moves.ts";
 type Exports = typeof backups &
   typeof balancer &
   typeof bounds &
+  typeof callerSecret &
   typeof dataPasses &
   typeof grantEach &
   typeof grants &
@@ -65,6 +67,7 @@ const EXPORTS: Exports = {
   ...backups,
   ...balancer,
   ...bounds,
+  ...callerSecret,
   ...dataPasses,
   ...grantEach,
   ...grants,

@@ -62,7 +62,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     stop.abort();
   };
   const revocations = followRevocations(options);
-  const services = routerServices(shards.reads, shards.watch, systemClock, revocations);
+  const services = routerServices(shards.reads, shards.watch, upstream, revocations);
   const port = await startGrpcServer({
     services,
     health,

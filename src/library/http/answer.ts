@@ -17,7 +17,7 @@ import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node
 import { type RequestPath, STRAY_WRITE } from "../node/request-path.ts";
 import { digestOf, isChosenId, isComparable, routeOf } from "../operation.ts";
 import { collectBody } from "./body.ts";
-import { isDenial, routedCaller } from "./caller.ts";
+import { callerOf, isDenial, type Sender } from "./caller.ts";
 import {
   ANSWERED_HEADER,
   type HttpAnswer,
@@ -29,6 +29,7 @@ import {
   toResponse,
 } from "./response.ts";
 import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
+import type { Senders } from "./senders.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
@@ -67,12 +68,14 @@ export type HttpForwarder = (
   to: ForwardTarget,
   request: HttpRequest,
   body: Buffer,
+  sender: Sender,
 ) => ReturnType<Forward<HttpResponse>>;
 
 /** What a node gives to its HTTP adapters. */
 export interface HttpNode {
   readonly path: RequestPath;
   readonly forward: HttpForwarder;
+  readonly senders: Senders;
   readonly measures?: OwnMeasures | undefined;
   readonly warn: (error: Error) => void;
 }
@@ -88,7 +91,7 @@ export function isBoundToBody({ headers, method }: HttpRequest, id: string | und
 
 /** The returned function never rejects. */
 export function httpResponder<Request extends ServedRequest>(
-  { forward, measures, path, warn }: HttpNode,
+  { forward, measures, path, senders, warn }: HttpNode,
   handler: HttpHandler<Request, HttpResult>,
   { maxBodyBytes = BODY_BYTES_MAX, repeatable, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
@@ -112,8 +115,12 @@ export function httpResponder<Request extends ServedRequest>(
     const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
-    const { method } = request;
+    const [{ method }, raw] = [request, rawOf(request)];
+    const sender = await senders.of(raw, claim.value);
+    if (!sender.ok) return sender;
     const wantsStream = asksForStream(request);
+    const passOn: Forward<HttpResponse> = (to) =>
+      forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body, sender.value);
     return await path.run(
       claim.value,
       async (context, delivery) => {
@@ -130,7 +137,8 @@ export function httpResponder<Request extends ServedRequest>(
         isPosition: scan !== undefined,
         scope: routeOf(request),
         readOnly: isReadMethod(method),
-        caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),
+        // The handler may be mounted behind the middleware.
+        caller: raw.cadastre?.caller ?? callerOf(raw, claim.value.operationId ?? "", sender.value),
         isDenial: ({ status }) => isDenial(status),
         arrivedAtMs,
         serial,
@@ -141,9 +149,7 @@ export function httpResponder<Request extends ServedRequest>(
         replay: receiptToResponse,
         wantsStream,
         // Forwarding would buffer the stream, so its caller is sent to the new owner.
-        forward: wantsStream
-          ? undefined
-          : (to) => forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
+        forward: wantsStream ? undefined : passOn,
       },
     );
   };

@@ -9,10 +9,11 @@ import type { TLSSocket } from "node:tls";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { digestOf, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../operation.ts";
 
-/** A client certificate ends at the first proxy, which passes its fingerprint on. */
-export const CERTIFICATE_HEADER = "cadastre-certificate";
-/** A node adds it when it forwards a request of the library. Every proxy removes it. */
-export const LIBRARY_HEADER = "cadastre-library";
+/** Who is behind a request: a program of the cluster, or a caller with this client certificate. */
+export type Sender =
+  | { readonly isLibrary: true }
+  | { readonly isLibrary?: undefined; readonly certificate: string };
+
 const CREDENTIAL = /^(?:authorization|cookie|x-api-key)$/i;
 const FINGERPRINTS = new WeakMap<Socket, string>();
 
@@ -26,25 +27,10 @@ export function certificateOf({ socket }: IncomingMessage): string {
   return fingerprint;
 }
 
-export function outsideCaller(request: IncomingMessage, id: string, certificate: string): string {
-  return OUTSIDE + credentialsOf(request, id, certificate);
-}
-
-/** The caller of a request that a proxy or the library has routed. `sent` are its headers. */
-export function routedCaller(
-  request: IncomingMessage,
-  id: string,
-  sent: IncomingMessage["headers"] = request.headers,
-): string {
-  if (isFromProxy(sent)) return outsideCaller(request, id, String(sent[CERTIFICATE_HEADER] ?? ""));
-  // A handler of `node.http` may be mounted behind the middleware.
-  return request.cadastre?.caller ?? LIBRARY + credentialsOf(request, id, "");
-}
-
-/** Proxies of every release add both headers. A node that forwards after a move adds the first. */
-export function isFromProxy(sent: IncomingMessage["headers"]): boolean {
-  const hasBoth = sent["cadastre-hops"] !== undefined && sent["x-forwarded-for"] !== undefined;
-  return hasBoth && sent[LIBRARY_HEADER] === undefined;
+export function callerOf(request: IncomingMessage, id: string, sender: Sender): string {
+  return sender.isLibrary
+    ? LIBRARY + credentialsOf(request, id, "")
+    : OUTSIDE + credentialsOf(request, id, sender.certificate);
 }
 
 /** It reads the raw headers, because an application's middleware may have changed the others. */

@@ -11,6 +11,7 @@ import { httpToSignal } from "../client/http-signals.ts";
 import type { AttemptControl, Destination } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import type { Reason } from "../../common/wire/errors.ts";
+import { PROOF_HEADER } from "../caller-proof.ts";
 import { CHAIN_HEADER, type CheckedClaim, claimToHeaders } from "../claim.ts";
 import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { endpointOf } from "./client/endpoint.ts";
@@ -56,7 +57,10 @@ interface Sent {
 
 export function sendRequest<Value>(
   transport: Transport<Value>,
-  to: Pick<Destination, "address" | "timeoutMs"> & { claim: CheckedClaim },
+  to: Pick<Destination, "address" | "timeoutMs"> & {
+    claim: CheckedClaim;
+    proof?: string | undefined;
+  },
   request: PreparedRequest,
   control?: AttemptControl,
 ): Promise<Attempt<Value>> {
@@ -65,7 +69,7 @@ export function sendRequest<Value>(
     const { body, method, path } = request;
     const endpoint = endpointOf(address, claim.nodeId);
     if (endpoint === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
-    const headers = headersOf(endpoint, claim, timeoutMs, request);
+    const headers = headersOf(endpoint, claim, timeoutMs, request, to.proof);
     if (transport.openStream !== undefined) headers.push(STREAM_HEADER, "1");
     const reader = new ResponseReader(transport, { address, method }, control, (attempt) => {
       clearTimeout(timer);
@@ -90,8 +94,10 @@ function headersOf(
   claim: CheckedClaim,
   timeoutMs: number,
   { body, headers: given }: PreparedRequest,
+  proof: string | undefined,
 ): string[] {
   const own = claimToHeaders(claim);
+  if (proof !== undefined) own[PROOF_HEADER] = proof;
   own[TIMEOUT_HEADER] = String(timeoutMs);
   if (body !== undefined) own["content-length"] = String(Buffer.byteLength(body));
   const list: string[] = [];

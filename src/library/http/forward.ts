@@ -4,12 +4,13 @@
  */
 
 import { ok } from "../../common/base/result.ts";
+import { PROOF_HEADER } from "../caller-proof.ts";
 import type { HttpForwarder } from "./answer.ts";
-import { isFromProxy, LIBRARY_HEADER } from "./caller.ts";
 import type { NodeAgent } from "./client/node-agent.ts";
 import { sendRequest } from "./fetch.ts";
 import { toWebResponse } from "./received.ts";
 import { FRAMING_HEADERS, RESPONSE_BYTES_MAX } from "./response.ts";
+import { CERTIFICATE_HEADER, type Senders } from "./senders.ts";
 
 /** These describe one connection, and not the message. */
 const HOP_HEADERS: ReadonlySet<string> = new Set([
@@ -20,17 +21,21 @@ const HOP_HEADERS: ReadonlySet<string> = new Set([
   "host",
 ]);
 
-export function httpForwarder(agent: NodeAgent): HttpForwarder {
+export function httpForwarder(agent: NodeAgent, senders: Senders): HttpForwarder {
   const transport = {
     agent,
     maxResponseBytes: RESPONSE_BYTES_MAX,
     isRaw: true,
     present: toWebResponse,
   };
-  return async (to, { headers: given, method = "GET", url: path = "/" }, body) => {
-    const passed = Object.entries(given).filter(([name]) => !HOP_HEADERS.has(name));
+  return async (to, { headers: given, method = "GET", url: path = "/" }, body, sender) => {
+    const passed = Object.entries(given).filter(
+      ([name]) => !HOP_HEADERS.has(name) && name !== PROOF_HEADER && name !== CERTIFICATE_HEADER,
+    );
     const headers = Object.fromEntries(passed.map(([name, value]) => [name, String(value)]));
-    if (!isFromProxy(given)) headers[LIBRARY_HEADER] = "1";
+    Object.assign(headers, senders.headersFor(to.claim, sender));
+    // Without it, this node's own certificate would make a stranger's request the library's.
+    if (!sender.isLibrary) headers["x-forwarded-for"] ??= "unknown";
     const request = { method, path, headers, body: body.length === 0 ? undefined : body };
     const answer = await sendRequest(transport, to, request);
     if (!answer.ok) return answer;

@@ -12,8 +12,9 @@ import type {
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { patienceOf } from "../fence/grpc/unary.ts";
 import { refusalToStatus } from "../../common/wire/status-details.ts";
+import { type CallerProofs, OWN_REQUEST, PROOF_HEADER } from "../caller-proof.ts";
 import { headersToClaim } from "../claim.ts";
-import { digestOf, isChosenId } from "../operation.ts";
+import { digestOf, isChosenId, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../operation.ts";
 import { callTarget, type GrpcTarget } from "../routes.ts";
 import type { Forward, RequestContext, RunOptions } from "./request.ts";
 import type { RequestPath } from "./request-path.ts";
@@ -36,6 +37,7 @@ export interface GrpcOptions<Request, Answer> extends Pick<
 
 export function grpcHandler<Request, Answer>(
   path: RequestPath,
+  proofs: CallerProofs,
   handler: GrpcHandler<Request, Answer>,
   { forward: start, readOnly, repeatable, serial }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
@@ -44,16 +46,20 @@ export function grpcHandler<Request, Answer>(
     const served = path.serve({ headers }, patienceOf(call), async (arrivedAtMs) => {
       const claim = headersToClaim(headers);
       if (!claim.ok) return claim;
+      const sender = await proofs.check(claim.value, headers[PROOF_HEADER], [OWN_REQUEST]);
+      if (!sender.ok) return sender;
+      const proof = sender.value && String(headers[PROOF_HEADER]);
       const forward: Forward<Answer> | undefined =
         start &&
         ((to) =>
           callTarget(
-            { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
+            { ...to, proof, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
             (target, done) => start(target, call.request, done),
           ));
       const isBound = readOnly !== true && isChosenId(claim.value.operationId);
       const options = {
         scope: call.getPath(),
+        caller: (proof === undefined ? OUTSIDE : LIBRARY) + NO_CREDENTIALS,
         readOnly,
         serial,
         repeatable,

@@ -24,6 +24,8 @@ import type { Host } from "../host.ts";
 import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
 import type { HttpResult } from "../http/response.ts";
 import { httpForwarder } from "../http/forward.ts";
+import { Senders } from "../http/senders.ts";
+import { CallerProofs } from "../caller-proof.ts";
 import { fastifyPlugin, httpListener } from "../http/listeners.ts";
 import {
   warnOfGrpcOptions,
@@ -78,7 +80,6 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   readonly seat: Seat;
   readonly #parts: NodeParts;
   readonly #path: RequestPath;
-  readonly #http: HttpNode;
   readonly #fronts: NodeFronts;
   readonly #unsubscribe: () => void;
   #afterSeatStops: (() => void) | undefined;
@@ -100,7 +101,6 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     const moving = parts.attachment?.start(parts.seat, warn);
     const path = new RequestPath({ ...parts, moving, operations, queue: parts.life.queue, warn });
     this.#path = path;
-    this.#http = { path, forward: httpForwarder(host.agent), measures: parts.measures, warn };
     this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
     parts.life.ranges.add(misplacedRangeWarner(parts, warn));
     StorageNode.reportListenersOf(this, this);
@@ -204,7 +204,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     options: HttpOptions = {},
   ): RequestListener {
     warnOfHttpOptions(options, this.#parts.host.log);
-    const listener = httpListener(this.#http, handler, options);
+    const listener = httpListener(this.#httpNode(), handler, options);
     this.#parts.host.onHttpListener(this.address, listener);
     return listener;
   }
@@ -215,7 +215,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     options: HttpOptions = {},
   ): FastifyPluginCallback {
     warnOfHttpOptions(options, this.#parts.host.log);
-    return fastifyPlugin(this.#http, handler, options, (listener) =>
+    return fastifyPlugin(this.#httpNode(), handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),
     );
   }
@@ -257,7 +257,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     options: GrpcOptions<Request, Answer> = {},
   ): handleUnaryCall<Request, Answer> {
     warnOfGrpcOptions(options, this.#parts.host.log);
-    return grpcHandler(this.#path, handler, options);
+    return grpcHandler(this.#path, new CallerProofs(this.#parts.host), handler, options);
   }
 
   /**
@@ -373,6 +373,13 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     this.#unsubscribe();
     if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);
     void life.participants.call({ name: "stopped", subject: this.#failure });
+  }
+
+  #httpNode(): HttpNode {
+    const { host, measures } = this.#parts;
+    const senders = new Senders(host);
+    const forward = httpForwarder(host.agent, senders);
+    return { path: this.#path, forward, senders, measures, warn: (error) => this.#warn(error) };
   }
 
   #warn(thrown: unknown): void {

@@ -19,9 +19,9 @@ import { claimToHeaders } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Host } from "../host.ts";
 import { TIMEOUT_HEADER } from "../http/answer.ts";
-import { CERTIFICATE_HEADER } from "../http/caller.ts";
 import { endpointOf } from "../http/client/endpoint.ts";
 import { unanswered } from "../http/fetch.ts";
+import type { Senders } from "../http/senders.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
 import { type Call, MOVED } from "./caller/call.ts";
 import { CHOSEN_HEADER, LARGE_RESPONSE, REPEAT_HEADER, requestHeaders } from "./headers.ts";
@@ -54,10 +54,12 @@ export class Dispatcher {
   readonly #host: Host;
   readonly #options: ShardingOptions;
   readonly #owner: Owner | undefined;
+  readonly #senders: Senders;
   #routes: Routes | undefined;
   #reopenAtMs = -Infinity;
 
-  constructor(host: Host, options: ShardingOptions, owner: Owner | undefined) {
+  constructor(host: Host, options: ShardingOptions, owner: Owner | undefined, senders: Senders) {
+    this.#senders = senders;
     this.#host = host;
     this.#options = options;
     this.#owner = owner;
@@ -70,8 +72,8 @@ export class Dispatcher {
     if (this.#routes !== undefined || clock.nowMs() < this.#reopenAtMs) return this.#routes;
     const { keyspace } = this.#options;
     this.#reopenAtMs = Infinity;
-    Routes.open(this.#host, keyspace, {}).then(
-      (routes) => (this.#routes = routes),
+    Promise.all([Routes.open(this.#host, keyspace, {}), this.#senders.proofs.whenTried()]).then(
+      ([routes]) => (this.#routes = routes),
       (error: unknown) => {
         this.#reopenAtMs = clock.nowMs() + DELAYS.patient.firstMs;
         log?.write("warn", "route cache task failed", {
@@ -198,7 +200,7 @@ export class Dispatcher {
       [TIMEOUT_HEADER]: String(timeoutMs),
     });
     if (call.isIdChosen) added[CHOSEN_HEADER] = "1";
-    if (call.certificate !== "") added[CERTIFICATE_HEADER] = call.certificate;
+    if (call.isOperation) Object.assign(added, this.#senders.headersFor(claim, call));
     if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);
     const endpoint = endpointOf(address, nodeId);

@@ -14,7 +14,8 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Host } from "../host.ts";
-import { outsideCaller, routedCaller } from "../http/caller.ts";
+import { callerOf } from "../http/caller.ts";
+import { Senders } from "../http/senders.ts";
 import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
@@ -58,6 +59,7 @@ export class Front {
   readonly #readKey: KeyReader;
   readonly #isPrivate: ((url: string) => boolean) | undefined;
   readonly #dispatcher: Dispatcher;
+  readonly #senders: Senders;
   readonly #totals = { local: 0, forwarded: 0, keyless: 0, repeated: 0, unknown: 0, refused: 0 };
 
   constructor(parts: FrontParts, options: ShardingOptions & Pick<ProxyOptions, "privatePath">) {
@@ -77,7 +79,8 @@ export class Front {
     this.#readKey = keyReader(options.key);
     this.#isPrivate = privatePath === undefined ? undefined : mayBeUnder(privatePath);
     this.calls = new OpenCalls(parts.host.timers, maxReplayBytes);
-    this.#dispatcher = new Dispatcher(parts.host, options, parts.owner);
+    this.#senders = new Senders(parts.host);
+    this.#dispatcher = new Dispatcher(parts.host, options, parts.owner, this.#senders);
   }
 
   keyOf(request: IncomingMessage): ReadKey {
@@ -157,7 +160,7 @@ export class Front {
     }
     const operationId = given ?? randomUUID();
     call.isIdChosen = given !== undefined;
-    if (call.isOperation) call.caller = outsideCaller(call.request, operationId, call.certificate);
+    if (call.isOperation) call.caller = callerOf(call.request, operationId, call);
     const refusal = await this.#dispatcher.deliver({ call, key, operationId, operationAgeMs });
     if (refusal !== undefined) return this.#refuse(call, refusal, operationId);
     this.#totals[call.ownerId === this.#owner?.nodeId ? "local" : "forwarded"]++;
@@ -213,7 +216,11 @@ export class Front {
     call.isRepeat = REPEAT_HEADER in sent;
     call.isIdChosen =
       call.from === "routes" ? claim.operationId !== undefined : CHOSEN_HEADER in sent;
-    if (call.isOperation) call.caller = routedCaller(call.request, claim.operationId ?? "", sent);
+    if (call.isOperation) {
+      const sender = await this.#senders.of(call.request, claim, sent);
+      if (!sender.ok) return sender;
+      call.caller = callerOf(call.request, claim.operationId ?? "", sender.value);
+    }
     return owner.serve(call, claim);
   }
 

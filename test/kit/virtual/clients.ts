@@ -153,7 +153,11 @@ export function cadastreOf(client: Client, clock: Time, more: Partial<Host> = {}
 export function routerOver(upstream: Client, clock: Time, more: { history?: HistoryBounds } = {}) {
   const { signal } = new AbortController();
   const shards = new RouterShards({ client: upstream, clock, timers: clock, signal, ...more });
-  const services = routerServices(shards.reads, shards.watch, clock);
+  const services = routerServices(shards.reads, shards.watch, {
+    client: upstream,
+    clock,
+    timers: clock,
+  });
   const channel = { address: "router:1", services, close: () => {} };
   const connect = (more?: ClientChoices) => clientOf(clock, [channel.address], () => channel, more);
   return { shards, services, signal, connect };

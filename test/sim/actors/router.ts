@@ -18,7 +18,7 @@ export class Router extends Party {
     this.checkWatches();
     const upstream = { client, clock, timers: clock, signal };
     this.#shards = new RouterShards({ ...upstream, history });
-    const services = routerServices(this.#shards.reads, this.#shards.watch, clock);
+    const services = routerServices(this.#shards.reads, this.#shards.watch, upstream);
     this.channels = (address) => ({ address, services, close: () => {} });
   }
 

@@ -36,6 +36,7 @@ export interface FrontFlags extends KeyFlags {
 
 export interface SidecarFlags extends FrontFlags {
   readonly upstream?: string;
+  readonly allowBypass?: boolean;
   readonly memory?: MemoryKind;
   readonly keepMemory?: boolean;
   readonly advertise?: string;

@@ -65,6 +65,7 @@ function addNodeFlags(sidecar: Command): Command {
       "address of the service (default with a command: a free port, given as $PORT)",
       parseHttpAddress,
     )
+    .option("--allow-bypass", "accept a service that callers could reach past the sidecar")
     .addOption(new Option("--memory <kind>", memory).choices(MEMORY_KINDS))
     .option("--keep-memory", "the same as --memory keep")
     .option("--repeatable", "the service records operation ids, so it may get a POST again")

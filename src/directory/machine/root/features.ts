@@ -7,6 +7,7 @@ import { digestMark } from "../common/digest-mark.ts";
 import { Catalog } from "../common/feature.ts";
 import { requestsTable } from "../common/requests/requests-table.ts";
 import { BALANCING } from "./balancing.ts";
+import { CALLER_SECRET } from "./caller-secret.ts";
 import {
   ROOT_REFUSALS,
   type RootCommand,
@@ -40,6 +41,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   },
   servers: SERVERS,
   lineage: LINEAGE,
+  callerSecret: CALLER_SECRET,
   keyspaces: KEYSPACES,
   nodes: NODES,
   unusedNodes: UNUSED_NODES,

@@ -8,12 +8,12 @@ import { processClock } from "./process-time.ts";
 
 export function openRevocationFeed(
   client: Client,
-  onUnsupported: RevocationFeedOptions["onUnsupported"],
+  onRefused: RevocationFeedOptions["onRefused"],
 ): RevocationFeed {
   const after = (delayMs: number, run: () => void): (() => void) => {
     const timer = setTimeout(run, delayMs).unref();
     return () => clearTimeout(timer);
   };
   const ask = client.cluster.getRevocations;
-  return new RevocationFeed({ ask, clock: processClock, timers: { after }, onUnsupported });
+  return new RevocationFeed({ ask, clock: processClock, timers: { after }, onRefused });
 }

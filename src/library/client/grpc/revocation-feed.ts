@@ -26,8 +26,8 @@ export interface RevocationFeedOptions {
   readonly ask: ClientCluster["getRevocations"];
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;
-  /** Called once if the servers are too old to publish a list. */
-  readonly onUnsupported: (fields: Readonly<Record<string, string>>) => void;
+  /** Called once if a server refuses the call before any has given its list. */
+  readonly onRefused: (fields: Readonly<Record<string, string>>) => void;
 }
 
 interface Heard {
@@ -46,7 +46,7 @@ export class RevocationFeed implements RevocationSource {
   readonly #known: Promise<void>;
   #setKnown: () => void = () => {};
   #isKnown = false;
-  #isUnsupported = false;
+  #wasRefused = false;
   #firstWait: Promise<void> | undefined;
   #latest: RevocationsAnswer | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -66,9 +66,8 @@ export class RevocationFeed implements RevocationSource {
     return this.#latest;
   }
 
-  /** Whether the last server that answered was too old to publish a list. */
-  get isUnsupported(): boolean {
-    return this.#isUnsupported;
+  get isWithheld(): boolean {
+    return this.#wasRefused && !this.#isKnown;
   }
 
   whenKnown(): Promise<void> {
@@ -110,8 +109,7 @@ export class RevocationFeed implements RevocationSource {
       this.#take(await ask({ knownDigests }, { signal, deadlineMs: 2 * ASK_EVERY_MS }));
     } catch (error) {
       if (!(error instanceof CoordinationError)) throw error;
-      // This is how the client reports a method that the server does not have.
-      if (error.reason === "INVALID") this.#noteUnsupported();
+      if (error.reason === "INVALID" || error.reason === "INTERNAL") this.#noteRefusal(error);
     }
     if (!signal.aborted) this.#cancelTimer = timers.after(ASK_EVERY_MS, () => void this.#ask());
   }
@@ -129,24 +127,18 @@ export class RevocationFeed implements RevocationSource {
     this.#lists.set(digest, { entries, serverId: header.serverId, atMs });
     const all = this.#latest?.digest === digest ? this.#latest.entries : [...entries];
     this.#latest = { ...answer, entries: all };
-    this.#isUnsupported = false;
-    this.#noteKnown();
+    this.#isKnown = true;
+    this.#setKnown();
     if (known === undefined) for (const listener of this.#listeners) listener();
   }
 
-  #noteUnsupported(): void {
-    if (!this.#isKnown) {
-      this.#options.onUnsupported({
-        effect: "this process accepts certificates that the servers have revoked",
-        remedy: "upgrade the servers and routers to 0.4 or later",
-      });
-    }
-    this.#isUnsupported = true;
-    this.#noteKnown();
-  }
-
-  #noteKnown(): void {
-    this.#isKnown = true;
-    this.#setKnown();
+  #noteRefusal({ message }: Error): void {
+    if (this.#isKnown || this.#wasRefused) return;
+    this.#wasRefused = true;
+    this.#options.onRefused({
+      problem: message,
+      effect: "this process refuses certificates until it has the list",
+      remedy: "check that the servers and routers run this release or the one before it",
+    });
   }
 }
