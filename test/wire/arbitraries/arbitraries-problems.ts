@@ -33,6 +33,14 @@ export function problemSamples({ group, header, name }: Words) {
       request: fc.record({ group }),
       answer: fc.record({ header, events: few(fc.record({ ...change, ...extent })) }),
     },
+    getCallerSecret: {
+      request: fc.constant({}),
+      answer: fc.record({
+        header,
+        secret: name,
+        keyspaces: few(fc.record({ keyspace: name, secret: name })),
+      }),
+    },
     reportKeyRules: {
       request: fc.record({
         keyspace: name,

@@ -24,7 +24,12 @@ import {
   uint,
 } from "../../../../common/base/codec.ts";
 import { crc32c } from "../../../../common/base/crc32c.ts";
-import { KEY_BYTES_MAX, NAME_CHARS_MAX, SHARDS_MAX } from "../../../../common/wire/limits.ts";
+import {
+  KEY_BYTES_MAX,
+  LEASE_MS_MAX,
+  NAME_CHARS_MAX,
+  SHARDS_MAX,
+} from "../../../../common/wire/limits.ts";
 import type { GivenUpRange } from "../../../machine/shard/grants/owner-reports.ts";
 import { epochCodec, revisionCodec } from "../../../machine/shard/types.ts";
 
@@ -34,6 +39,8 @@ const COPY_FORM = 2;
 const DROP_FORM = 3;
 const CHECKSUM_BYTES = 4;
 const SEQUENCE_MAX = 2 ** 48;
+/** A margin is part of a lease. Later times on the node's clock are computed from it. */
+const MARGIN_MS_MAX = LEASE_MS_MAX;
 
 export interface Token {
   readonly clusterId: string;
@@ -174,11 +181,12 @@ export function decodeToken(bytes: Bytes): Token | undefined {
   const token = unseal(datedTokenCodec, bytes, DATED_FORM) ?? unseal(tokenCodec, bytes);
   if (token === undefined || token.cursors.length > SHARDS_MAX) return undefined;
   const { clientId, clusterId, cursors, nodeId } = token;
-  const isValid = ({ group, sequence, view }: Cursor, at: number): boolean =>
+  const isValid = ({ group, marginMs, sequence, view }: Cursor, at: number): boolean =>
     group > (cursors[at - 1]?.group ?? 0) &&
     group < 2 ** 32 &&
     sequence > 0 &&
     sequence < SEQUENCE_MAX &&
+    marginMs <= MARGIN_MS_MAX &&
     (view.listing?.key.length ?? 0) <= KEY_BYTES_MAX;
   const hasNames = isName(clientId) && isName(nodeId) && clusterId.length <= NAME_CHARS_MAX;
   return hasNames && cursors.every(isValid) ? token : undefined;
