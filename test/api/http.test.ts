@@ -283,8 +283,11 @@ test("a forwarded response keeps its compressed body, and HEAD its length", asyn
   };
   http.serve("b:80", (_, response) => response.writeHead(200, headers).end(body));
   const to = { address: "b:80", timeoutMs: 9_000, claim: { keyspace: "kv", key: body, epoch: 1 } };
+  const senders = { headersFor: () => ({}) } as never;
   const forward = (method: string) =>
-    httpForwarder(http.agent())(to as never, { method, headers: {} }, Buffer.alloc(0));
+    httpForwarder(http.agent(), senders)(to as never, { method, headers: {} }, Buffer.alloc(0), {
+      isLibrary: true,
+    });
   expect(await forward("GET")).toMatchObject(ok({ body: new Uint8Array(body) }));
   expect(await forward("HEAD")).toMatchObject(
     ok({ headers: { "content-length": [`${body.length}`] } }),

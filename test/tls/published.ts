@@ -13,7 +13,7 @@ export class Publisher {
   /** The server that answers, and its file. */
   serverId = 1;
   text = "";
-  trouble: "unavailable" | "silent" | "old" | undefined;
+  trouble: "unavailable" | "silent" | "refusing" | undefined;
   readonly feed = new RevocationFeed({
     ask: ({ knownDigests }) => this.#answer(knownDigests),
     clock: this.clock,
@@ -30,7 +30,7 @@ export class Publisher {
 
   async #answer(knownDigests: readonly string[]): Promise<RevocationsAnswer> {
     if (this.trouble === "silent") await new Promise(() => {});
-    if (this.trouble) throw localError(this.trouble === "old" ? "INVALID" : "TRANSIENT", "no");
+    if (this.trouble) throw localError(this.trouble === "refusing" ? "INVALID" : "TRANSIENT", "no");
     const list = new Revocations();
     list.replace(this.text, "revoked");
     const header = { serverId: this.serverId } as Header;

@@ -1,4 +1,6 @@
 // The copy of the revocation list that sidecars, gateways, routers and nodes keep.
+import { PassThrough } from "node:stream";
+import { watchPeer } from "../../src/common/tls/revoked-peer.ts";
 import { expect, test, vi } from "vitest";
 import { KNOWN_DIGESTS_MAX } from "../../src/common/wire/rpcs/cluster/revocations.ts";
 import { OTHER_LIST_MS } from "../../src/library/client/grpc/revocation-feed.ts";
@@ -74,7 +76,7 @@ test("no more lists are kept than a request can name", async () => {
   expect(kept).toEqual(names.slice(KNOWN_DIGESTS_MAX));
 });
 
-test.each(["unavailable", "old"] as const)("the list outlasts %s servers", async (trouble) => {
+test.each(["unavailable", "refusing"] as const)("the list outlasts %s servers", async (trouble) => {
   const servers = new Publisher();
   await servers.publish("node/a");
   servers.trouble = trouble;
@@ -86,13 +88,24 @@ test.each(["unavailable", "old"] as const)("the list outlasts %s servers", async
 });
 
 test.each([
-  ["unavailable", false, 0],
-  ["silent", false, 0],
-  ["old", true, 1],
-] as const)("if servers are %s at first, callers go on", async (trouble, isKnown, warningCount) => {
+  ["unavailable", false],
+  ["silent", false],
+  ["refusing", true],
+] as const)("if servers are %s at first, no list is known", async (trouble, isWithheld) => {
   const servers = Object.assign(new Publisher(), { trouble });
   const waits = [servers.feed.whenTried(), servers.feed.whenKnown()].map(hasSettled);
   await servers.clock.advance(60_000);
-  expect(waits.map((isOver) => isOver())).toEqual([true, isKnown]);
-  expect(servers.warnings).toHaveLength(warningCount);
+  expect(waits.map((isOver) => isOver())).toEqual([true, false]);
+  expect([servers.feed.isKnown, servers.feed.isWithheld]).toEqual([false, isWithheld]);
+  expect(servers.warnings).toHaveLength(isWithheld ? 1 : 0);
+});
+
+test("no node is trusted while the servers refuse to give their list", async () => {
+  const servers = Object.assign(new Publisher(), { trouble: "refusing" as const });
+  const peer = { socket: new PassThrough(), certificate: { serialNumber: "01" } as never };
+  await servers.publish("");
+  expect(watchPeer(servers.feed, peer)?.message).toContain("refuse to give their revocation list");
+  Object.assign(servers, { trouble: undefined });
+  await servers.publish("");
+  expect(watchPeer(servers.feed, peer)).toBeUndefined();
 });

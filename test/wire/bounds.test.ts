@@ -37,6 +37,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   getHistory: { keyspace: "orders" },
   lookupAt: { keyspace: "orders", revision: "7" },
   summarizeRanges: { keyspace: "orders" },
+  getCallerSecret: {},
   reportKeyRules: { keyspace: "orders" },
   reportUnreachable: { group: 1, nodeId: "node-a", address: "10.0.0.1:7000" },
   listNodes: {},

@@ -229,7 +229,7 @@ test("a connection that is being prepared ends with its agent", async () => {
 test("a request is forwarded over TLS after a move", async () => {
   const { address } = await serve(await pki.issue("node/a"));
   const to = { address, claim, timeoutMs: 60_000 } as never;
-  const forward = httpForwarder(agentOf({ ca: pki.ca }));
-  const answer = await forward(to, { headers: {} } as never, Buffer.alloc(0));
+  const forward = httpForwarder(agentOf({ ca: pki.ca }), { headersFor: () => ({}) } as never);
+  const answer = await forward(to, { headers: {} } as never, Buffer.alloc(0), { isLibrary: true });
   expect(answer).toMatchObject({ value: { status: 200 } });
 });

@@ -186,6 +186,7 @@ export class FakeDirectory {
         lookupAt: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         getVerdict: () => Promise.resolve(NOT_HERE),
         listEvents: noted("listEvents", () => NOT_HERE),
+        getCallerSecret: () => Promise.resolve(NOT_HERE),
         reportKeyRules: noted("reportKeyRules", () => NOT_HERE),
         reportUnreachable: noted("reportUnreachable", () => NOT_HERE),
         summarizeRanges: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),

@@ -181,7 +181,11 @@ test("only health checks are open to anyone, and a reader changes nothing", () =
   const open = declaredRules().filter(({ role }) => role === "anyone");
   expect(open.filter(({ path }) => !path.startsWith("/grpc.health.v1."))).toEqual([]);
   const ofReaders = methodRows().filter(({ row }) => row.role === "reader" && row.mutates);
-  expect(ofReaders.map(({ method }) => method)).toEqual(["reportKeyRules", "reportUnreachable"]);
+  expect(ofReaders.map(({ method }) => method)).toEqual([
+    "getCallerSecret",
+    "reportKeyRules",
+    "reportUnreachable",
+  ]);
   const changesCluster = methodRows().filter(
     ({ service, row }) => service === "cluster" && row.mutates,
   );
@@ -231,7 +235,11 @@ test.each([false, true])("an admin reaches every service (shared watches: %s)", 
 test("a reader changes nothing through the mutation stream", async () => {
   await refusalsFor("reader/r");
   const changes = methodRows().filter(({ method, row }) => row.mutates && reached.has(method));
-  expect(changes.map(({ method }) => method)).toEqual(["reportKeyRules", "reportUnreachable"]);
+  expect(changes.map(({ method }) => method)).toEqual([
+    "getCallerSecret",
+    "reportKeyRules",
+    "reportUnreachable",
+  ]);
   expect(reached).toContain("lookupBatch");
 });
 
@@ -254,6 +262,7 @@ test.each(["reader", "node", "operator"])(
           "getVerdict",
           "listEvents",
           "getMove",
+          "getCallerSecret",
           "getRevocations",
           "getStatus",
           "listKeyspaces",

@@ -75,6 +75,7 @@ const ROWS: readonly Row[] = [
   ["watchShardMap", {}],
   ["listWatches", {}],
   ["getRevocations", { knownDigests: [] }],
+  ["getCallerSecret", {}],
   ["getVerdict", {}],
   ["getStatus", {}],
   ["listShards", {}],
