@@ -21,7 +21,7 @@ const NODE_PAUSE_MS = 1_000;
 
 export type Prove = (claim: CheckedClaim) => string | undefined;
 
-/** What a proxy proves: it passes on the request of a caller with this certificate, or with none. */
+/** What a proxy proves: it passes on the request of a caller with this certificate, or none. */
 export function onBehalfOf(certificate: string): string {
   return `outside:${certificate}`;
 }
@@ -48,7 +48,7 @@ export class CallerProofs {
     return digestOf(`${secret} ${keyToHeader(claim.key)} ${claim.operationId ?? ""} ${sender}`);
   }
 
-  /** For the attempts of one call. A node would refuse a repeat with a proof that the first lacked. */
+  /** For one call. A node would refuse a repeat with a proof that the first attempt lacked. */
   forCall(): Prove {
     let hasNone = false;
     return (claim) => {
@@ -58,7 +58,7 @@ export class CallerProofs {
     };
   }
 
-  /** Which of the senders the request proves, if any. It waits only if the secret is not here yet. */
+  /** Which of the senders the request proves, if any. It waits only for a missing secret. */
   check(
     claim: CheckedClaim,
     proof: unknown,

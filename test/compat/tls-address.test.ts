@@ -18,7 +18,7 @@ afterAll(async () => {
   pki.remove();
 });
 
-test("0.2.0's servers pass a TLS address on, and its clients do not dial it", async () => {
+test("0.2.0's servers pass a TLS address on, and no client uses it", async () => {
   const build = await releasedBuild("0.2.0");
   const inFolder = (name: string) => path.join(pki.dir, name);
   pki.write(pki.authority.cert, inFolder("ca.pem"));
@@ -53,9 +53,11 @@ test("0.2.0's servers pass a TLS address on, and its clients do not dial it", as
     node.http(() => "served"),
   );
 
-  const response = await (await today.routes("kv")).fetch("k", { deadlineMs: WAIT_MS });
-  expect(await response.text()).toBe("served");
-  await expect.poll(() => logged, { timeout: WAIT_MS }).toContain("revocations unavailable");
+  // These servers have no revocation list to give.
+  const own = await today.routes("kv");
+  const refusal = () => own.fetch("k", { deadlineMs: 300 }).catch(String);
+  await expect.poll(refusal, { timeout: WAIT_MS }).toContain("their revocation list");
+  expect(logged).toContain("revocations unavailable");
   const routes = await old.routes("kv");
   await expect.poll(() => routes.peek("k")?.address, { timeout: WAIT_MS }).toMatch(/^https:127/);
   const failure = () => routes.fetch("k", { method: "POST", deadlineMs: 300 }).catch(String);

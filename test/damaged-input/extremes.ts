@@ -37,10 +37,11 @@ function replacements(value: unknown): readonly unknown[] {
   if (typeof value === "boolean") return [!value];
   if (value instanceof Uint8Array) return BYTES;
   if (!Array.isArray(value) || value.length === 0) return [];
-  return [[], [...value, ...value], value.toReversed(), Array(300).fill(value[0])];
+  const list: readonly unknown[] = value;
+  return [[], [...list, ...list], list.toReversed(), Array.from({ length: 300 }, () => list[0])];
 }
 
 function shown(value: unknown): string {
-  const isLong = typeof value === "object" || String(value).length > 20;
+  const isLong = typeof value === "object" || JSON.stringify(value).length > 20;
   return isLong ? `${(value as string).length} items` : JSON.stringify(value);
 }

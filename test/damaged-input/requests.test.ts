@@ -1,6 +1,6 @@
-// Every RPC, with names and ids that exist, and one field at an extreme. A server answers or refuses
-// each. It would end if a call, an answer's encoding or a later log entry threw. REQUEST_SEEDS=20
-// runs the long form.
+// Every RPC, with names and ids that exist, and one field at an extreme. A server answers or
+// refuses each. It would end if a call, an answer's encoding or a later log entry threw.
+// REQUEST_SEEDS=20 runs the long form.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { methodOf } from "../../src/common/wire/api-services.ts";
@@ -32,9 +32,24 @@ async function start() {
   const { descriptorRevision, epoch, group, rangeId, span } = await rig.rangeAt("g");
   const { incarnation } = there(rig.root.nodes.get("a"));
   const real = {
-    ...{ keyspace: "demo", keyspaceId: rig.root.keyspaceIds.get("demo"), group, rangeId, span },
-    ...{ nodeId: "a", toNodeId: "b", incarnation, serverId: 1, pageToken: "", asOf: epoch },
-    ...{ epoch, expectedEpoch: epoch, descriptorRevision },
+    keyspace: "demo",
+    keyspaceId: rig.root.keyspaceIds.get("demo"),
+    group,
+    rangeId,
+    span,
+    ...{
+      nodeId: "a",
+      toNodeId: "b",
+      incarnation,
+      serverId: 1,
+      pageToken: "",
+      asOf: epoch,
+    },
+    ...{
+      epoch,
+      expectedEpoch: epoch,
+      descriptorRevision,
+    },
     expectedDescriptorRevision: descriptorRevision,
   };
   return { rig, real };

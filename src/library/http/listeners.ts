@@ -7,8 +7,19 @@ import type { IncomingMessage, RequestListener, ServerResponse } from "node:http
 import { PassThrough, type Readable } from "node:stream";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
+import { httpForwarder } from "./forward.ts";
+import { Senders } from "./senders.ts";
+import type { Host } from "../host.ts";
 import type { HttpResult } from "./response.ts";
 import type { OutgoingBody } from "./streams/outgoing-body.ts";
+
+export function httpNodeOf(
+  parts: Pick<HttpNode, "measures" | "path" | "warn"> & { readonly host: Host },
+): HttpNode {
+  const { host, measures, path, warn } = parts;
+  const senders = new Senders(host);
+  return { path, forward: httpForwarder(host.agent, senders), senders, measures, warn };
+}
 
 export function httpListener(
   node: HttpNode,

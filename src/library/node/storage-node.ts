@@ -23,10 +23,8 @@ import { checkLimits, toError } from "../errors.ts";
 import type { Host } from "../host.ts";
 import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
 import type { HttpResult } from "../http/response.ts";
-import { httpForwarder } from "../http/forward.ts";
-import { Senders } from "../http/senders.ts";
 import { CallerProofs } from "../caller-proof.ts";
-import { fastifyPlugin, httpListener } from "../http/listeners.ts";
+import { fastifyPlugin, httpListener, httpNodeOf } from "../http/listeners.ts";
 import {
   warnOfGrpcOptions,
   warnOfHttpOptions,
@@ -376,10 +374,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   }
 
   #httpNode(): HttpNode {
-    const { host, measures } = this.#parts;
-    const senders = new Senders(host);
-    const forward = httpForwarder(host.agent, senders);
-    return { path: this.#path, forward, senders, measures, warn: (error) => this.#warn(error) };
+    return httpNodeOf({ ...this.#parts, path: this.#path, warn: (error) => this.#warn(error) });
   }
 
   #warn(thrown: unknown): void {

@@ -67,7 +67,7 @@ export class CallerSecret {
     return secret;
   }
 
-  /** Asks unless the copy covers the revision, or a call is open or ended less than `pauseMs` ago. */
+  /** Asks unless the copy covers the revision, or a call is open or ended within `pauseMs`. */
   refresh(revision: number, pauseMs: number): void {
     if (this.covers(revision) || this.#asking !== undefined) return;
     if (this.#world.clock.nowMs() - this.#endedAtMs >= pauseMs) this.#asking = this.#ask();
