@@ -18,7 +18,7 @@ const BYTES = [0, 1, 9, 4_096, 4_097].map((length) => new Uint8Array(length).fil
 export function* extremesOf<T>(value: T, path = ""): Generator<[what: string, changed: T]> {
   for (const other of replacements(value)) yield [`${path} = ${shown(other)}`, other as T];
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
-  for (const [name, field] of Object.entries(value)) {
+  for (const [name, field] of Object.entries<unknown>(value as never)) {
     for (const [what, changed] of extremesOf(field, `${path}.${name}`)) {
       const copy = Array.isArray(value)
         ? value.with(+name, changed)

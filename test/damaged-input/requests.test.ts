@@ -31,27 +31,11 @@ async function start() {
   await rig.owner("b");
   const { descriptorRevision, epoch, group, rangeId, span } = await rig.rangeAt("g");
   const { incarnation } = there(rig.root.nodes.get("a"));
-  const real = {
-    keyspace: "demo",
-    keyspaceId: rig.root.keyspaceIds.get("demo"),
-    group,
-    rangeId,
-    span,
-    ...{
-      nodeId: "a",
-      toNodeId: "b",
-      incarnation,
-      serverId: 1,
-      pageToken: "",
-      asOf: epoch,
-    },
-    ...{
-      epoch,
-      expectedEpoch: epoch,
-      descriptorRevision,
-    },
-    expectedDescriptorRevision: descriptorRevision,
-  };
+  const range = { group, rangeId, span, epoch, descriptorRevision, asOf: epoch };
+  const expected = { expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
+  const keyspace = { keyspace: "demo", keyspaceId: rig.root.keyspaceIds.get("demo") };
+  const others = { nodeId: "a", toNodeId: "b", incarnation, serverId: 1, pageToken: "" };
+  const real = { ...range, ...expected, ...keyspace, ...others };
   return { rig, real };
 }
 

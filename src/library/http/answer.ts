@@ -115,10 +115,9 @@ export function httpResponder<Request extends ServedRequest>(
     const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
-    const [{ method }, raw] = [request, rawOf(request)];
+    const [{ method }, raw, wantsStream] = [request, rawOf(request), asksForStream(request)];
     const sender = await senders.of(raw, claim.value);
     if (!sender.ok) return sender;
-    const wantsStream = asksForStream(request);
     const passOn: Forward<HttpResponse> = (to) =>
       forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body, sender.value);
     return await path.run(
@@ -154,8 +153,7 @@ export function httpResponder<Request extends ServedRequest>(
     );
   };
   return async (request, stream) => {
-    const isAbandoned = (): boolean => request.socket?.destroyed === true;
-    const patience = { timeoutMs: timeoutOf(request), isAbandoned };
+    const patience = patienceOf(request);
     const result = await path.serve({ headers: request.headers }, patience, (arrivedAtMs) =>
       serve(request, stream, patience, arrivedAtMs),
     );
@@ -200,7 +198,10 @@ function bodyOf(stream: Readable, bytesMax: number): Promise<Buffer | "broken" |
   return new Promise((resolve) => collectBody(stream, bytesMax, resolve, () => resolve("broken")));
 }
 
-function timeoutOf({ headers }: HttpRequest): number | undefined {
-  const timeoutMs = Number(headers[TIMEOUT_HEADER]);
-  return timeoutMs > 0 ? Math.min(timeoutMs, TIMEOUT_MS_MAX) : undefined;
+function patienceOf(request: HttpRequest): Patience {
+  const timeoutMs = Number(request.headers[TIMEOUT_HEADER]);
+  return {
+    timeoutMs: timeoutMs > 0 ? Math.min(timeoutMs, TIMEOUT_MS_MAX) : undefined,
+    isAbandoned: () => request.socket?.destroyed === true,
+  };
 }

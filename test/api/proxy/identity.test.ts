@@ -111,9 +111,8 @@ test("over gRPC, a stranger gets no result of the library", async () => {
     routes.grpc("apple", (to, done) => call(to.metadata, done as never), { operationId: "op" });
   expect(await own()).toBe("library:none");
   const forged = Metadata.fromHttp2Headers(await claimHeaders(world));
-  expect(await new Promise((resolve) => call(forged, resolve))).toMatchObject({
-    details: expect.stringContaining("other credentials"),
-  });
+  const error = await new Promise((resolve) => call(forged, resolve));
+  expect(JSON.stringify(error)).toContain("other credentials");
   expect(await own()).toBe("library:none");
 });
 
@@ -135,12 +134,13 @@ describe("over TLS", async () => {
     const senders = new Senders({ ...host, revocations: servers.feed } as never);
     const ca = [pki.ca, foreign.ca].map((file) => readFileSync(file));
     const options = { ...pem(own), ca, requestCert: true, rejectUnauthorized: false };
+    const answer = async (request: http.IncomingMessage, response: http.ServerResponse) => {
+      const sender = await senders.of(request, valueOf(headersToClaim(request.headers)));
+      response.setHeader("cadastre-answered", "1");
+      response.end(sender.ok ? callerOf(request, "op", sender.value) : sender.error.reason);
+    };
     const port = await listen(
-      https.createServer(options, async (request, response) => {
-        const sender = await senders.of(request, valueOf(headersToClaim(request.headers)));
-        response.setHeader("cadastre-answered", "1");
-        response.end(sender.ok ? callerOf(request, "op", sender.value) : sender.error.reason);
-      }) as never,
+      https.createServer(options, (request, response) => void answer(request, response)) as never,
     );
     const claim = { keyspace: "kv", key: Buffer.from("k"), epoch: 1, operationId: "op" };
     const ask = (files: CertificateFiles | undefined, more = {}) =>

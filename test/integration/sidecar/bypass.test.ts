@@ -14,6 +14,9 @@ import { freeAddress } from "../../kit/processes/ports.ts";
 const ELSEWHERE = "127.255.255.254";
 const { verbs } = await RealCluster.start(1);
 
+for (const name of "ab")
+  await verbs.must(`keyspace create ${name} --kind hash --data none --placement auto`);
+
 afterEach(cleanUp);
 
 async function serve(host: string, address: string): Promise<void> {
