@@ -43,6 +43,8 @@ export const REPORT_REPLICA_RANGES_MAX = 32;
 export const REPORT_KEYSPACES_MAX = 1_000;
 export const REPORT_KEYS_MAX = 256;
 export const SAMPLED_KEY_BYTES_MAX = 512;
+/** A name that begins so stands for a key that may be a secret. */
+export const KEY_DIGEST_PREFIX = "sha256:";
 export const REQUESTS_PER_SECOND_MAX = 1e9;
 export const AMOUNT_MAX = 1e15;
 

@@ -169,13 +169,13 @@ export class Turns {
     if (hasLostLease(party)) return lostLease();
     if (isAwaited(party) && this.#isInCycle(party, holders)) {
       const message =
-        `the calls form a cycle: a handler that has read ${describeKey(key)} awaits this write ` +
-        "to it; make the call before store.get, or write both keys with one node.runAll";
+        `the calls form a cycle: a handler that has read ${describeKey(key, writer)} awaits ` +
+        "this write to it; make the call before store.get, or write both keys with one node.runAll";
       return new Rejection("INVALID", message, { metadata: { cause: "cycle" } });
     }
     const isStuck = waitedMs >= PARENT_WAIT_MS_MAX && holders.some((one) => isBelow(party, one));
     if (waitedMs === 0 || (!isStuck && writer.handler.setting.isWanted())) return undefined;
-    const message = `the request waited for another one that has read ${describeKey(key)}`;
+    const message = `the request waited for another one that has read ${describeKey(key, writer)}`;
     const reason = writer.hasWritten ? "UNCERTAIN" : "TRANSIENT";
     return new Rejection(reason, `${message}; try it again`, { retryAfterMs: 1 });
   }

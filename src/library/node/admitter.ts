@@ -21,6 +21,7 @@ import type { Operations } from "./operations.ts";
 import type { RangeEntry } from "./ranges/range-entry.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
 import { WRITERS } from "./writer.ts";
+import type { SecretCheck } from "../fence/load/secret-keys.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
@@ -56,6 +57,7 @@ export interface Origin {
   readonly caller?: string | undefined;
   /** When the request reached this node, which is when the age in its claim was true. */
   readonly arrivedAtMs: number;
+  readonly isSecret?: SecretCheck | undefined;
 }
 
 export interface AdmitOptions extends RunOptions<unknown>, Origin {
@@ -102,6 +104,7 @@ export class Admitter {
     const admission = new JoinedAdmissions(admissions);
     const request = new RunningRequest(admission, options.caller, this.#parts.host.clock);
     request.keyspaces = this.#parts.keyspaces;
+    request.isSecret = options.isSecret;
     const operation = this.#operationOf(claims[0], options);
     const candidate = { request, operation, options, admissions, ranges: [] };
     let refused: Result<never, Refusal> | undefined;
@@ -130,6 +133,7 @@ export class Admitter {
       keyspace,
       key: position,
       name: claim.key,
+      isSecret: options.isSecret,
       epoch: claim.epoch as Epoch,
       nodeId,
       isGated: true,

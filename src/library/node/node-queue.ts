@@ -18,6 +18,7 @@ import { IN_FLIGHT_MAX, type Patience, RequestQueue } from "../fence/guard/reque
 import type { Refusal } from "../../common/wire/api.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
 import { Rejection, type RequestContext } from "./request.ts";
+import { keyDigest, type SecretCheck } from "../fence/load/secret-keys.ts";
 
 /** The share of the places that the line for ranges, or that for one key, may take. */
 const LINE_SHARE = 1 / 4;
@@ -52,6 +53,7 @@ export type Line = Waiter[];
 
 /** A request's place in the lines of all its keys. */
 interface Turn {
+  readonly isSecret: SecretCheck | undefined;
   /** The ids of the routed calls that its handler awaits. */
   readonly openCalls: Set<string>;
   /** The keys that other requests get first, by the names of their lines. */
@@ -167,7 +169,7 @@ export class NodeQueue extends RequestQueue {
     work: (openCalls: Set<string>) => T | Promise<T>,
   ): Promise<T> {
     const keys = new Map(request.contexts.map((context) => [lineNameOf(context), context]));
-    const turn = this.#joinKeys(keys);
+    const turn = this.#joinKeys(keys, request);
     try {
       const [busy] = turn.missing.values();
       if (busy === undefined) return await work(turn.openCalls);
@@ -178,7 +180,7 @@ export class NodeQueue extends RequestQueue {
       const isInTime = missing === undefined && this.#parts.clock.nowMs() < endMs;
       if (isInTime && request.mayStart) return await work(turn.openCalls);
       const message =
-        `the request waited for the serial handlers of ${describeKey(missing ?? busy)} ` +
+        `the request waited for the serial handlers of ${describeKey(missing ?? busy, request)} ` +
         "and was not started; try it again";
       throw new Rejection("TRANSIENT", message, { retryAfterMs: 1 });
     } finally {
@@ -193,15 +195,15 @@ export class NodeQueue extends RequestQueue {
   }
 
   /** The refusal of a request whose key is held by a handler that awaits this very request. */
-  cycleOf({ contexts }: RunningRequest, callChain: string): Refusal | undefined {
-    const held = contexts.find((context) => {
+  cycleOf(request: RunningRequest, callChain: string): Refusal | undefined {
+    const held = request.contexts.find((context) => {
       const holder = this.#forKeys.get(lineNameOf(context))?.[0];
       return holder !== undefined && hasOpenCall(callChain, holder.openCalls);
     });
     if (held === undefined) return undefined;
     const message =
-      `the calls form a cycle: the serial handler of ${describeKey(held)} awaits this request ` +
-      "for the same key; do not await one of the calls, or serve it without serial";
+      `the calls form a cycle: the serial handler of ${describeKey(held, request)} awaits this ` +
+      "request for the same key; do not await one of the calls, or serve it without serial";
     return localRefusal("INVALID", message, { metadata: { cause: "cycle" } });
   }
 
@@ -225,7 +227,7 @@ export class NodeQueue extends RequestQueue {
     const notify = (): void => {
       const [key] = turn.missing.values();
       if (key === undefined || turn.forStart.length === 0) return;
-      const message = `the request still waits for the serial handlers of ${describeKey(key)}`;
+      const message = `the request still waits for the serial handlers of ${describeKey(key, turn)}`;
       // A repeat in the caller's last moments would replace this answer with a bare timeout.
       refusal = localRefusal("UNCERTAIN", message, { retryAfterMs: Math.ceil(noticeMs) + 1 });
       dismiss(line, waiter);
@@ -264,14 +266,16 @@ export class NodeQueue extends RequestQueue {
     turn.isUnattended = isUnattended;
   }
 
-  #joinKeys(keys: ReadonlyMap<string, RequestContext>): Turn {
+  #joinKeys(keys: ReadonlyMap<string, RequestContext>, request: RunningRequest): Turn {
     const waitingMax = Math.ceil(this.#lineMax);
     for (const [name, key] of keys) {
       if ((this.#forKeys.get(name)?.length ?? 0) <= waitingMax) continue;
-      const message = `${waitingMax} requests wait for ${describeKey(key)}; try it again later`;
+      const described = describeKey(key, request);
+      const message = `${waitingMax} requests wait for ${described}; try it again later`;
       throw new Rejection("OVERLOADED", message, { retryAfterMs: FULL_RETRY_MS });
     }
-    const turn: Turn = { openCalls: new Set(), missing: new Map(), forStart: [] };
+    const { isSecret } = request;
+    const turn: Turn = { isSecret, openCalls: new Set(), missing: new Map(), forStart: [] };
     for (const [name, key] of keys) {
       const line = this.#forKeys.get(name) ?? [];
       this.#forKeys.set(name, line);
@@ -314,7 +318,11 @@ function lineNameOf({ key, keyspace }: RequestContext): string {
   return `${keyspace}/${key}`;
 }
 
-export function describeKey({ keyBytes, keyspace }: RequestContext): string {
+export function describeKey(
+  { keyBytes, keyspace }: RequestContext,
+  { isSecret }: { readonly isSecret?: SecretCheck | undefined },
+): string {
+  if (isSecret?.(keyBytes) === true) return `key ${keyDigest(keyBytes)} in ${keyspace}`;
   const rest = keyBytes.length > KEY_BYTES_SHOWN ? "..." : "";
   return `key "${keyToText(keyBytes.subarray(0, KEY_BYTES_SHOWN))}${rest}" in ${keyspace}`;
 }

@@ -136,26 +136,23 @@ export class RequestPath {
     const { host, moving, seat } = this.#parts;
     const reads = claim.maxStalenessMs && options.readOnly === true && this.#replicaReads;
     if (reads && foreignClaim(claim, host.client) === undefined) {
-      const { arrivedAtMs, isAbandoned, scope, timeoutMs = Infinity } = options;
+      const { arrivedAtMs, isAbandoned, isSecret, scope, timeoutMs = Infinity } = options;
       const key = this.#admitter.keyOf(claim, options);
+      const reading = { key, scope, isSecret };
       if (!seat.isHeld(key.keyspace, key.position)) {
         const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
         const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
-        return reads.asReplica(claim, { key, scope }, (context) => handler(context, delivery));
+        return reads.asReplica(claim, reading, (context) => handler(context, delivery));
       }
       if (moving?.mover.sharesReads(key) === true) {
-        return reads.asOwner(
-          claim,
-          { key, scope },
-          {
-            admit: () => this.#admitter.admit([claim], { ...options, isCounted: true }),
-            run: (request, watched) => {
-              const read: Handler<T> = ([context], delivery) =>
-                watched(() => handler(context, delivery));
-              return this.#runOnce(request, read, options, claim);
-            },
+        return reads.asOwner(claim, reading, {
+          admit: () => this.#admitter.admit([claim], { ...options, isCounted: true }),
+          run: (request, watched) => {
+            const read: Handler<T> = ([context], delivery) =>
+              watched(() => handler(context, delivery));
+            return this.#runOnce(request, read, options, claim);
           },
-        );
+        });
       }
     }
     return this.runAll([claim], (contexts, delivery) => handler(contexts[0], delivery), options);

@@ -7,6 +7,7 @@ import type { JointAdmission } from "../fence/guard/admission.ts";
 import type { RunningHandler } from "../running-handler.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
 import type { RequestContext } from "./request.ts";
+import type { SecretCheck } from "../fence/load/secret-keys.ts";
 
 export interface Writer {
   readonly admission: Pick<JointAdmission, "assertStillHeld">;
@@ -14,6 +15,7 @@ export interface Writer {
   readonly startMs: number;
   /** The records of the node that has admitted it. */
   readonly keyspaces: Pick<KnownKeyspaces, "get"> | undefined;
+  readonly isSecret?: SecretCheck | undefined;
   /** Set when its handler starts. */
   readonly handler: RunningHandler | undefined;
   /** The store has taken one of its writes, so a later one cannot be refused as "not applied". */

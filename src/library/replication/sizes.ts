@@ -10,7 +10,7 @@ import type { ReplicationParticipant } from "./owner/participant.ts";
 import type { ReplicatedRange, Sizing } from "./owner/replicated-range.ts";
 import type { MoverContext } from "./ports.ts";
 import { changeBytes, isRangeMover } from "./range-mover.ts";
-import { middleKey, type SizedStore } from "./store/middle.ts";
+import { middleKey, shortestBound, type SizedStore } from "./store/middle.ts";
 
 /** A range is measured at once when its writes reach this share of its size, and else later. */
 const CHANGED_SHARE = 1 / 16;
@@ -106,7 +106,11 @@ export class RangeSizes {
     try {
       // The entries of one position belong to one request's key, so they must stay together.
       const lengthMax = record.kind === "hash" ? POSITION_BYTES : SAMPLED_KEY_BYTES_MAX;
-      const key = isAsked ? await middleKey(store, { namespace, span }, lengthMax) : undefined;
+      let key = isAsked ? await middleKey(store, { namespace, span }, lengthMax) : undefined;
+      // The servers need the key's tenant, to split between tenants.
+      const hasTenants = Boolean(record.tenantSeparator || record.tenantFields);
+      if (key !== undefined && record.kind === "range" && !hasTenants)
+        key = await shortestBound(store, { namespace, span }, key);
       const bytes = await store.sizeBytes({ namespace, span });
       if (!isAmount(bytes) || replicated.sizing === undefined) return;
       const size = { keyspace, startKey: span.startKey, bytes: Math.max(1, Math.round(bytes)) };

@@ -45,6 +45,11 @@ export interface GuardRequest {
   readonly isCounted?: boolean | undefined;
   /** If `key` is a position: the key that was hashed, by which `cadastre top` names it. */
   readonly name?: Key | undefined;
+  /**
+   * Called for a sampled request. If it returns true, load reports name the key by a digest. If it
+   * returns undefined, they do so once another key of the keyspace has been a secret.
+   */
+  readonly isSecret?: ((key: Bytes) => boolean | undefined) | undefined;
 }
 
 /** What the guard looks at. */
@@ -90,13 +95,14 @@ export function admit(
     if (hold === undefined) continue;
     const refusal = judgeHold(world, hold, request);
     const isLost = refusal?.reason === "LOST_AUTHORITY";
-    if (isLost && world.catchUp()) return admit(world, request, reuse);
+    if (isLost && world.catchUp()) return admit(world, given, reuse);
     if (refusal !== undefined) return failed(refusal);
     if (request.isGated !== true && world.users?.isUnusable(hold.rangeId)) {
       const message = `${rangeOf(hold)} is unhealthy or being handed over; try it again`;
       return failed(behind(message, metadataOf(hold, request)));
     }
-    if (given.isCounted !== true) world.meter?.count(hold, key, given.name ?? given.key);
+    if (given.isCounted !== true)
+      world.meter?.count(hold, key, given.name ?? given.key, given.isSecret);
     const isFree = reuse instanceof GuardAdmission && reuse.isFinished;
     const admission = isFree ? reuse : new GuardAdmission(world, group, hold);
     return admission.begin(group, hold, key).accepted;

@@ -25,7 +25,7 @@ import type { Hold } from "../leases/hold.ts";
 import { KeySampler, listedKeys, type Sample } from "./key-sampler.ts";
 import { KeyspaceTally, rounded, type Tally } from "./keyspace-tally.ts";
 import type { Flows, OwnMeasures, RangeSize } from "./own-measures.ts";
-import type { CountedReads } from "./replica-read-counts.ts";
+import type { SecretCheck } from "./secret-keys.ts";
 import { SizeSums } from "./size-sums.ts";
 
 /** What a store knows about a range's load. The library counts the requests. */
@@ -66,15 +66,17 @@ export class LoadMeter {
   /** The resources that the application has stated. The library's own figures for them give way. */
   readonly #statedResources = new Set<keyof Usage>();
   readonly #sizeSums = new SizeSums();
+  /** The keyspaces in which a key was a secret. A program may send the same keys in other ways. */
+  readonly #secretKeyspaces = new Set<string>();
 
   constructor(prng: Prng, measures?: OwnMeasures) {
     this.#sampler = new KeySampler(prng);
     this.#measures = measures;
   }
 
-  count(hold: Hold, key: Bytes, name?: Key): void {
+  count(hold: Hold, key: Bytes, name?: Key, check?: SecretCheck): void {
     if (hold.work.unreported++ === 0) this.#used.push(hold);
-    if (this.#sampler.isDue()) this.#sampler.add(hold.record.descriptor.rangeId, key, name);
+    if (this.#sampler.isDue()) this.#sampler.add(hold.record.descriptor, key, name, check);
   }
 
   /** Throws a RangeError, and then adds nothing. */
@@ -102,6 +104,8 @@ export class LoadMeter {
     const used = this.#used;
     const samples = this.#sampler.take();
     const reads = this.#measures?.replicaReads.take();
+    for (const sample of [...samples.values(), ...(reads?.samples.values() ?? [])].flat())
+      if (sample.isSecret === true) this.#secretKeyspaces.add(sample.descriptor.keyspace);
     const { dueIds, flows } = this.#measures?.take() ?? {};
     const usageOf = (rangeId: string): Usage => {
       dueIds?.delete(rangeId);
@@ -109,7 +113,9 @@ export class LoadMeter {
     };
     this.#used = [];
     this.#reportCount++;
-    const tallies = new Tallies(groups, reads?.samples);
+    const tallies = new Tallies(groups, (rangeId) =>
+      listedKeys(this.#secretKeyspaces, reads?.samples.get(rangeId)),
+    );
     let [nodeRequests, looks] = [0, 0];
     for (const [rangeId, { group, keyspace, requests }] of reads?.ranges ?? []) {
       if (++looks % SLICE_RANGES === 0) yield;
@@ -186,7 +192,7 @@ export class LoadMeter {
   #detailsOf(rangeId: string, samples: readonly Sample[] = []): Details {
     const size = this.#sizeOf(rangeId);
     return {
-      ...listedKeys(samples),
+      ...listedKeys(this.#secretKeyspaces, samples),
       ...(size && { findsMiddle: true, middleKey: size.middleKey }),
     };
   }
@@ -209,10 +215,10 @@ class Tallies {
     readonly keeper: GuardedGroup["keeper"];
     readonly byKeyspace: Map<string, KeyspaceTally>;
   }[];
-  readonly #replicaSamples: CountedReads["samples"] | undefined;
+  readonly #replicaKeysOf: (rangeId: string) => Details;
 
-  constructor(groups: readonly GuardedGroup[], replicaSamples?: CountedReads["samples"]) {
-    this.#replicaSamples = replicaSamples;
+  constructor(groups: readonly GuardedGroup[], replicaKeysOf: (rangeId: string) => Details) {
+    this.#replicaKeysOf = replicaKeysOf;
     this.#groups = groups.map(({ keeper }) => ({ keeper, byKeyspace: new Map() }));
   }
 
@@ -269,7 +275,7 @@ class Tallies {
       REPORT_REPLICA_RANGES_MAX,
       ({ usage }) => usage.requests,
     ).map(({ rangeId, usage }) => {
-      return { rangeId, usage: rounded(usage), ...listedKeys(this.#replicaSamples?.get(rangeId)) };
+      return { rangeId, usage: rounded(usage), ...this.#replicaKeysOf(rangeId) };
     });
     return { ranges, rests, replicaRanges };
   }

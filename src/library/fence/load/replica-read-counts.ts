@@ -9,6 +9,7 @@ import type { Bytes } from "../../../common/base/bytes.ts";
 import { Prng } from "../../../common/base/prng.ts";
 import type { Descriptor } from "../../../common/wire/api.ts";
 import { KeySampler, type Sample } from "./key-sampler.ts";
+import type { SecretCheck } from "./secret-keys.ts";
 
 export interface RangeReads {
   readonly group: GroupId;
@@ -27,11 +28,12 @@ export class ReplicaReadCounts {
   readonly #sampler = new KeySampler(Prng.fromSeed(1));
   #ranges = new Map<string, RangeReads>();
 
-  count({ group, keyspace, rangeId }: Descriptor, position: Bytes, key: Bytes): void {
+  count(descriptor: Descriptor, position: Bytes, key: Bytes, check?: SecretCheck): void {
+    const { group, keyspace, rangeId } = descriptor;
     const known = this.#ranges.get(rangeId);
     if (known === undefined) this.#ranges.set(rangeId, { group, keyspace, requests: 1 });
     else known.requests++;
-    if (this.#sampler.isDue()) this.#sampler.add(rangeId, position, key);
+    if (this.#sampler.isDue()) this.#sampler.add(descriptor, position, key, check);
   }
 
   /** Returns the reads since the last call. */

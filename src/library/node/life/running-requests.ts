@@ -42,6 +42,7 @@ export class RunningRequest implements Writer {
   hasWritten = false;
   handler: Writer["handler"];
   keyspaces: Writer["keyspaces"];
+  isSecret: Writer["isSecret"];
   /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
   isParted = false;
   /** A hand-over waits for this request. */

@@ -19,6 +19,7 @@ import { contextOf, notReady } from "../admitter.ts";
 import type { RunningRequest } from "../life/running-requests.ts";
 import type { Operations } from "../operations.ts";
 import { Rejection, type RequestContext } from "../request.ts";
+import type { SecretCheck } from "../../fence/load/secret-keys.ts";
 
 /** A repeat can cross a slow read's response, so the read counts as running for so much longer. */
 const CROSSING_MS = 250;
@@ -31,6 +32,7 @@ interface Time {
 interface Reading {
   readonly key: UsedKey;
   readonly scope: string | undefined;
+  readonly isSecret: SecretCheck | undefined;
 }
 
 /** The steps of an ordinary request. `run` calls its handler through `watched`. */
@@ -58,7 +60,7 @@ export class ReplicaReads {
   /** Rethrows all but a Rejection. */
   async asReplica<T>(
     claim: CheckedClaim,
-    { key, scope }: Reading,
+    { isSecret, key, scope }: Reading,
     handler: (context: RequestContext) => T | Promise<T>,
   ): Promise<Result<T, Refusal>> {
     const { maxStalenessMs = 0, operationId = randomUUID() } = claim;
@@ -69,7 +71,7 @@ export class ReplicaReads {
     if (read === undefined) return stale(claim);
     const { descriptor, fenceToken } = read;
     const { position } = key;
-    this.#counts?.count(descriptor, position, claim.key);
+    this.#counts?.count(descriptor, position, claim.key, isSecret);
     const end = this.#begin(name, () => read.isValid());
     try {
       const { signal } = new AbortController();
@@ -87,7 +89,7 @@ export class ReplicaReads {
   /** It does not wait for admission. While its result waits for a copy, a repeat is rejected. */
   async asOwner<T>(
     claim: CheckedClaim,
-    { key, scope }: Reading,
+    { isSecret, key, scope }: Reading,
     path: OwnersPath<T>,
   ): Promise<Result<T, Refusal>> {
     const name = nameOf(claim, claim.operationId ?? randomUUID(), scope);
@@ -96,7 +98,7 @@ export class ReplicaReads {
     const admitted = path.admit();
     if (!admitted.ok) return admitted;
     for (const { descriptor } of admitted.value.admission.parts)
-      this.#counts?.count(descriptor, key.position, claim.key);
+      this.#counts?.count(descriptor, key.position, claim.key, isSecret);
     let isHeldUp = false;
     const end = this.#begin(name, () => !isHeldUp);
     try {

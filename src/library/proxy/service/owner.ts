@@ -15,6 +15,7 @@ import type { RequestPath } from "../../node/request-path.ts";
 import { digestOf, routeOf } from "../../operation.ts";
 import type { Call } from "../caller/call.ts";
 import type { Service } from "./service.ts";
+import { proxiedSecretCheck } from "../../http/key-origin.ts";
 
 /** With these statuses a service asks its caller to send the request again. */
 const PUT_OFF: ReadonlySet<number> = new Set([429, 503]);
@@ -73,10 +74,11 @@ export class Owner {
     const isAbandoned = (): boolean => call.isClosed || waiter?.isAbandoned === true;
     const readOnly = isReadMethod(method);
     const arrival = { headers: request.headers, claim: { keyspace, key } };
+    const isSecret = proxiedSecretCheck(call.url, request.headers.host);
     const served = path.enter(arrival, { isAbandoned }, (arrivedAtMs) =>
       path.stream(
         claim,
-        { isStreamed: true, readOnly, scope, caller, arrivedAtMs, isAbandoned, mayWait },
+        { isStreamed: true, readOnly, scope, caller, isSecret, arrivedAtMs, isAbandoned, mayWait },
         async (admitted) => {
           if (claim.operationAgeMs && !mayRepeat) {
             admitted.finish();

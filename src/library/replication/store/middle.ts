@@ -57,6 +57,27 @@ export async function middleKey(
   return found;
 }
 
+/**
+ * The shortest prefix of a stored key that divides the data as that key does. Every client sees a
+ * split key, and the whole key may be a secret.
+ */
+export async function shortestBound(
+  store: SizedStore,
+  { namespace, span }: DataRange,
+  key: Bytes,
+): Promise<Bytes> {
+  let [tooShort, enough] = [0, key.length];
+  while (enough - tooShort > 1) {
+    const length = (tooShort + enough) >> 1;
+    const between = { startKey: key.subarray(0, length), endKey: key };
+    const isInside = compareBytes(between.startKey, span.startKey) > 0;
+    if (isInside && (await store.snapshot({ namespace, span: between }, 1)).entries.length === 0)
+      enough = length;
+    else tooShort = length;
+  }
+  return key.slice(0, enough);
+}
+
 /** The lowest key of this length above all that begin with the prefix. */
 function afterPrefix(prefix: Bytes): Bytes | undefined {
   const at = prefix.findLastIndex((byte) => byte < 0xff);

@@ -105,6 +105,10 @@ export class RangeWindow {
     return usageOf(this.#amounts().map((sum, at) => (at < FLOWS.length ? sum / seconds : sum)));
   }
 
+  get hasNames(): boolean {
+    return this.#sampled.some(({ names }) => names !== undefined);
+  }
+
   /** Returns the samples in the order of their requests. */
   samples(): KeySample[] {
     return this.#sampled.flatMap(({ keys, names, usage }): KeySample[] => {

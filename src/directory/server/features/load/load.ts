@@ -9,13 +9,14 @@ import { type KeySample, namedHotKeys } from "../../../balancer/observe/load/key
 import { LOAD_WINDOW_MS } from "../../../balancer/observe/load/loads.ts";
 import { tenantLoads } from "../../../balancer/observe/load/tenants.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import { bytesEqual, EMPTY_BYTES, utf8ToBytes } from "../../../../common/base/bytes.ts";
 import { largest } from "../../../../common/base/collections/largest.ts";
 import { headroomFor } from "../../../../common/base/headroom.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import {
   AMOUNT_MAX,
   isAmount,
+  KEY_DIGEST_PREFIX,
   REPORT_KEYS_MAX,
   REQUESTS_PER_SECOND_MAX,
   RESOURCES,
@@ -45,6 +46,7 @@ const ELAPSED_MS_MIN = 1_000;
 const SHOWN_BY_DEFAULT = 20;
 /** Hot keys and tenants are looked for in this many of the busiest ranges. */
 const ANALYZED_RANGES = 200;
+const DIGEST_PREFIX = utf8ToBytes(KEY_DIGEST_PREFIX);
 
 export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
   const { group, owner, sequence } = report;
@@ -167,7 +169,9 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     const nodeId = record.owner?.nodeId ?? "";
     const span = { startKey: record.startKey, endKey: record.endKey };
     ranges.push({ ...facts, rangeId, nodeId, span, rates: rounded(rates) });
-    const samples = hasNames && hotKeys.length > 0 ? window.samples() : undefined;
+    // In a range keyspace, only the keys that may be secrets have names.
+    const isNamed = hasNames || window.hasNames;
+    const samples = isNamed && hotKeys.length > 0 ? window.samples() : undefined;
     if (samples !== undefined) await groups.readSlices.turn(costOfRecords(samples.length));
     for (const { key, name, share } of samples ? namedHotKeys(samples) : hotKeys) {
       keys.push({ key, name, rangeId, nodeId, requestsPerSecond: share * requests });
@@ -209,11 +213,13 @@ function diskUsed(source: ViewSource | undefined, keyspace: string): api.GetLoad
   };
 }
 
-/** A position says nothing about its key's prefix, so a key without a name has no tenant. */
+/** Neither a position nor a digest says anything about its key's prefix, so it has no tenant. */
 function named(samples: readonly KeySample[], hasNames: boolean): readonly KeySample[] {
-  return hasNames
-    ? samples.map(({ name = EMPTY_BYTES, weight }) => ({ key: name, weight }))
-    : samples;
+  return samples.map(({ key, name = EMPTY_BYTES, weight }) => {
+    const isDigest = bytesEqual(name.subarray(0, DIGEST_PREFIX.length), DIGEST_PREFIX);
+    if (isDigest) return { key: EMPTY_BYTES, weight };
+    return { key: hasNames ? name : key, weight };
+  });
 }
 
 function rounded(rates: Usage): Usage {
