@@ -29,6 +29,7 @@ import {
   toResponse,
 } from "./response.ts";
 import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
+import { routedSecretCheck } from "./key-origin.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
@@ -133,6 +134,7 @@ export function httpResponder<Request extends ServedRequest>(
         caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),
         isDenial: ({ status }) => isDenial(status),
         arrivedAtMs,
+        isSecret: routedSecretCheck(rawOf(request)),
         serial,
         repeatable: repeatable === true || isIdempotentMethod(method),
         bodyDigest: isBoundToBody(request, claim.value.operationId) ? digestOf(body) : undefined,
