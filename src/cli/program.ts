@@ -25,6 +25,7 @@ import {
 import { addExamples, commandPath, commandWords, HELP_STYLE } from "./messages/help.ts";
 import { printableSink } from "./render/printable-sink.ts";
 import { warnOfRepeatedFlags } from "./flags/repeated-flags.ts";
+import { maskPasswords } from "../common/base/text/passwords.ts";
 
 /** What a run of the program is given of the world. */
 export interface CliWorld {
@@ -152,7 +153,11 @@ class Run implements CliContext {
 
   constructor(world: CliWorld, argv: readonly string[]) {
     this.#world = world;
-    this.stdout = printableSink(world.stdout, () => this.#options.color);
+    this.stdout = printableSink(
+      world.stdout,
+      () => this.#options.color,
+      () => this.#options.output === "json",
+    );
     this.stderr = printableSink(world.stderr, () => this.#options.color);
     this.env = world.env;
     this.cwd = world.cwd;
@@ -200,7 +205,9 @@ class Run implements CliContext {
   showProgress(line: string): void {
     const { stderr } = this.#world;
     if (stderr.columns === undefined || this.#options.output === "json") return;
-    stderr.write(`\r${printableLine(line).slice(0, Math.max(20, stderr.columns - 1))}\u001b[K`);
+    stderr.write(
+      `\r${printableLine(maskPasswords(line)).slice(0, Math.max(20, stderr.columns - 1))}\u001b[K`,
+    );
   }
 
   setExitCode(exit: number): void {

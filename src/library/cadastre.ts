@@ -31,6 +31,7 @@ import type { RoutesOptions } from "./routes-options.ts";
 import type { WorkFunction } from "./work/runs.ts";
 import type { Worker } from "./work/worker.ts";
 import type { WorkOptions } from "./work/work-options.ts";
+import { withoutPasswords } from "../common/base/text/passwords.ts";
 
 /** `join` needs to know only whether there are several, and names so many in its error. */
 const ENSURED_MAX = 20;
@@ -148,7 +149,7 @@ export class Cadastre {
     const warn = (error: unknown): void =>
       log
         ? log.write("warn", "gateway warning", { err: error })
-        : process.emitWarning(toError(error));
+        : process.emitWarning(withoutPasswords(toError(error)));
     const listener = proxyListener(new Front({ host: this.#host, warn }, options));
     const reporter = new KeyRuleReporter({ host: this.#host, keyspace: options.keyspace, warn });
     reporter.add(options.key);

@@ -6,6 +6,7 @@
 import type { Reason } from "./errors.ts";
 import type { Flaw } from "./protobuf/codec.ts";
 import type { Refusal } from "./rpcs/records.ts";
+import { maskPasswords, withoutPasswords } from "../base/text/passwords.ts";
 
 /** A refusal; what is not given is empty. `message` is one line with cause and remedy. */
 export function refusal(
@@ -13,10 +14,13 @@ export function refusal(
   message: string,
   more: Partial<Omit<Refusal, "reason" | "message">> = {},
 ): Refusal {
+  const metadata = more.metadata ?? {};
+  const shown = maskPasswords(message);
   return {
     reason,
-    message,
-    metadata: more.metadata ?? {},
+    message: shown,
+    // The metadata repeats the values in the message.
+    metadata: shown === message ? metadata : withoutPasswords(metadata),
     field: more.field,
     retryAfterMs: more.retryAfterMs,
     descriptors: more.descriptors ?? [],

@@ -6,6 +6,7 @@
 import { foldFields } from "../../common/base/text/folded.ts";
 import type { Refusal, RequestId } from "../../common/wire/api.ts";
 import { type Reason, type ReasonRow, reasonRow } from "../../common/wire/errors.ts";
+import { refusal as makeRefusal } from "../../common/wire/refusal.ts";
 
 /** One attempt at one server. */
 export interface Attempt {
@@ -63,14 +64,7 @@ export function localRefusal(
   message: string,
   details: Partial<Omit<Refusal, "reason" | "message">> = {},
 ): Refusal {
-  return {
-    reason,
-    message,
-    metadata: details.metadata ?? {},
-    field: details.field,
-    retryAfterMs: details.retryAfterMs,
-    descriptors: details.descriptors ?? [],
-  };
+  return makeRefusal(reason, message, details);
 }
 
 /** The error of a call that has certainly changed nothing. */

@@ -55,6 +55,7 @@ import type { IncomingEvents, NodeEvents } from "./ranges/participants.ts";
 import type { RangeTable } from "./ranges/range-table.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
 import { RequestPath } from "./request-path.ts";
+import { shownError } from "../observe/shown-error.ts";
 
 const warnOfLeaveOptions = optionCheck<NonNullable<Parameters<StorageNode["leave"]>[0]>>("leave", {
   timeoutMs: true,
@@ -380,7 +381,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     // Outside the request, so that a listener which throws cannot leave it unanswered.
     queueMicrotask(() => {
       const isLogged = this.#parts.observer.warn(error);
-      if (!this.emit("warning", error) && !isLogged) process.emitWarning(error);
+      if (!this.emit("warning", error) && !isLogged) process.emitWarning(shownError(error));
     });
   }
 }

@@ -5,6 +5,7 @@
 
 import type { Clock, Timers } from "../client/ports.ts";
 import { Quota, QUOTA_PERIOD_MS } from "./quota.ts";
+import { withoutPasswords } from "../../common/base/text/passwords.ts";
 
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 const LINES_PER_PERIOD = 20;
@@ -62,7 +63,8 @@ export class Log {
   }
 
   #pass(level: Level, message: string, fields: object): void {
-    const write = async (): Promise<unknown> => await this.#logger[level](fields, message);
+    const write = async (): Promise<unknown> =>
+      await this.#logger[level](withoutPasswords(fields), message);
     // There is nowhere left to report that the logger has thrown or rejected.
     write().catch(() => {});
   }

@@ -6,7 +6,6 @@
 import { type ObservableCallback, ROOT_CONTEXT, SpanKind } from "@opentelemetry/api";
 import type { Result } from "../../common/base/result.ts";
 import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
-import { StrayWrite } from "../replication/handlers.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { Claim } from "../claim.ts";
 import type { Host } from "../host.ts";
@@ -23,6 +22,7 @@ import {
   within,
 } from "./tracing.ts";
 import type { PlainCount } from "../../common/tls/plain-connections.ts";
+import { shownError } from "./shown-error.ts";
 
 /** For each kind of change. All kinds together stay within the SDK's default queue of 2,048. */
 const SPANS_PER_PERIOD = 256;
@@ -95,9 +95,7 @@ export class NodeObserver {
 
   /** Returns false if there is no logger. */
   warn(error: Error): boolean {
-    const quotesKey = error instanceof StrayWrite;
-    const err = quotesKey ? new StrayWrite(error.message.replace(/key 0x\w*/, "a key")) : error;
-    this.#host.log?.write("warn", "node warning", { nodeId: this.#nodeId, err });
+    this.#host.log?.write("warn", "node warning", { nodeId: this.#nodeId, err: shownError(error) });
     return this.#host.log !== undefined;
   }
 

@@ -16,6 +16,7 @@ import {
   trace,
   type Tracer,
 } from "@opentelemetry/api";
+import { withoutPasswords } from "../../common/base/text/passwords.ts";
 
 export type RequestHeaders = Readonly<Record<string, unknown>>;
 
@@ -63,7 +64,7 @@ function unlessThrown<Value>(call: () => Value): Value | undefined {
   try {
     return call();
   } catch (error) {
-    diag.error("cadastre: tracing failed", error);
+    diag.error("cadastre: tracing failed", withoutPasswords(error));
     return undefined;
   }
 }

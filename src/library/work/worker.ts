@@ -18,6 +18,7 @@ import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
 import { Runs, type RunsParts, type WorkFunction } from "./runs.ts";
 import type { WorkOptions } from "./work-options.ts";
+import { shownError } from "../observe/shown-error.ts";
 
 /** Returned by `cadastre.work`. */
 export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped"> & IncomingEvents> {
@@ -36,7 +37,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
     StorageNode.add(node, () => ({ incomingListeners }));
     StorageNode.reportListenersOf(node, this);
     node.on("warning", (error) => {
-      if (!this.emit("warning", error) && log === undefined) process.emitWarning(error);
+      if (!this.emit("warning", error) && log === undefined) process.emitWarning(shownError(error));
     });
     node.on("stopped", (error) => {
       if (!this.emit("stopped", error) && error !== undefined) node.emit("warning", error);

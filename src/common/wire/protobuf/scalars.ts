@@ -10,6 +10,7 @@ import { booleanOf, isBlank, rejectType } from "./mistyped.ts";
 import { LENGTH_DELIMITED, MALFORMED, VARINT } from "./reader.ts";
 import type { ProtoField } from "./schema.ts";
 import type { Writer } from "./writer.ts";
+import { maskCutPasswords, maskPasswords } from "../../base/text/passwords.ts";
 
 export interface Bounds {
   readonly min?: number;
@@ -18,6 +19,8 @@ export interface Bounds {
 
 /** Never a value of ours: "none" in some fields, and rejected in all others. */
 export const UINT32_MAX: number = 2 ** 32 - 1;
+/** A node cuts the errors of its store and of its copies here, below the limit of their fields. */
+const REPLICATION_CUT_CHARS = 200;
 const UINT64_MAX_BYTES = Uint8Array.of(255, 255, 255, 255, 255, 255, 255, 255, 255, 1);
 
 /** A number that the field cannot hold is sent as its largest value, which receivers reject. */
@@ -167,6 +170,20 @@ export interface TextRules extends Bounds {
 
 export function text(rules: TextRules): Codec<string> {
   return refined(string, (value) => textFlaw(value, rules) ?? value);
+}
+
+/**
+ * Words for people, such as the text of an application's error. Passwords are masked in both
+ * directions, because the other side may be a release or a client that does not mask them.
+ */
+export function prose(rules: TextRules): Codec<string> {
+  const mask = (value: string): string => {
+    // A text that does not fit is left for the checks of the inner codec.
+    if (typeof value !== "string" || value.length > rules.max) return value;
+    const mayBeCut = value.length === rules.max || value.length === REPLICATION_CUT_CHARS;
+    return (mayBeCut ? maskCutPasswords(value) : maskPasswords(value)).slice(0, rules.max);
+  };
+  return mapped<string, string>(text(rules), mask, mask);
 }
 
 /** Lengths count UTF-16 units, which is what JavaScript's clients can count, too. */

@@ -7,7 +7,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import { REFUSAL_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, prose, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
@@ -157,7 +157,7 @@ export const refuseBounds: Rpc<"ownership", RefuseBoundsRequest, HeaderAnswer> =
       rangeId: name,
       epoch: uint64({ min: 1 }),
       wishRevision: uint64({ min: 1 }),
-      why: text({ min: 1, max: REFUSAL_CHARS_MAX }),
+      why: prose({ min: 1, max: REFUSAL_CHARS_MAX }),
     }),
     answer: headerAnswer,
   },

@@ -27,7 +27,7 @@ import {
 import { type Codec, Flaw, mapped, optional, refined } from "../protobuf/codec.ts";
 import { list, mapOf, message } from "../protobuf/messages.ts";
 import { rejectType } from "../protobuf/mistyped.ts";
-import { bytes, string, text, textFlaw, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bytes, string, prose, text, textFlaw, uint32, uint64 } from "../protobuf/scalars.ts";
 
 /** Where an answer comes from and how new it is (law 19). */
 export interface Header {
@@ -93,7 +93,7 @@ export function orNumber(codec: Codec<string>): Codec<string> {
 }
 
 /** Why a caller asks for a change. */
-export const reason: Codec<string | undefined> = optional(orNumber(text({ max: WHY_CHARS_MAX })));
+export const reason: Codec<string | undefined> = optional(orNumber(prose({ max: WHY_CHARS_MAX })));
 
 export const key: Codec<Bytes> = bytes(KEY_BYTES_MAX);
 

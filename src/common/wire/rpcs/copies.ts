@@ -10,7 +10,7 @@ import type { Span } from "../../base/span.ts";
 import { ADDRESS_CHARS_MAX, ITEMS_MAX, PROBES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { enumOf, flag, text, uint32, uint64, word } from "../protobuf/scalars.ts";
+import { enumOf, flag, prose, text, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
 import { address, type Header, header, name, type Owner, owner, span } from "./common.ts";
 import {
@@ -137,7 +137,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     address,
     deleted: list(message({ rangeId: name, deletionId: uint64({ min: 1 }) }), { max: ITEMS_MAX }),
     protocol: optional(uint32()),
-    storeError: optional(text({ max: WHY_CHARS_MAX })),
+    storeError: optional(prose({ max: WHY_CHARS_MAX })),
     unreachable: optional(list(name, { max: PROBES_MAX })),
     reached: optional(list(name, { max: PROBES_MAX })),
     emptyRangeIds: optional(list(name, { max: ITEMS_MAX })),
@@ -222,8 +222,8 @@ export const getCopy: Rpc<
     holder: optional(owner),
     address: text({ max: ADDRESS_CHARS_MAX }),
     maxBytesPerSecond: uint64(),
-    handOverCause: optional(text({ max: WHY_CHARS_MAX })),
-    moveCause: optional(text({ max: WHY_CHARS_MAX })),
+    handOverCause: optional(prose({ max: WHY_CHARS_MAX })),
+    moveCause: optional(prose({ max: WHY_CHARS_MAX })),
     isOfEmptyRange: flag,
     isBelowMinInSync: flag,
   }),
@@ -299,7 +299,7 @@ const copyReport: Codec<CopyReport> = message(
     progress: optional(copyProgress),
     handOverRevision: optional(uint64()),
     incarnation: optional(uint64()),
-    why: optional(text({ max: WHY_CHARS_MAX })),
+    why: optional(prose({ max: WHY_CHARS_MAX })),
   },
   ({ event, handOverRevision, incarnation, position }) =>
     event === "confirmed" && !(handOverRevision && incarnation && position)

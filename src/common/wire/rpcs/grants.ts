@@ -8,7 +8,7 @@ import { COPIES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts
 import { ITEMS_MAX, LINE_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, boolOrTrue, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, boolOrTrue, enumOf, flag, prose, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, reason, type RequestId, requestId } from "./common.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
@@ -112,7 +112,7 @@ export const grant: Rpc<
       items: grantItems,
       onlyUnowned: boolOrTrue,
       handOver: bool,
-      nowWhy: optional(text({ max: WHY_CHARS_MAX })),
+      nowWhy: optional(prose({ max: WHY_CHARS_MAX })),
       reOnboard: bool,
       requireData: flag,
       reason,
@@ -206,11 +206,15 @@ export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAns
     answer: message({
       header,
       reason: name,
-      message: text({ max: LINE_CHARS_MAX }),
+      message: prose({ max: LINE_CHARS_MAX }),
       holderNodeId: optional(name),
       rules: optional(
         list(
-          message<RuleVerdict>({ rule: name, isMet: bool, message: text({ max: LINE_CHARS_MAX }) }),
+          message<RuleVerdict>({
+            rule: name,
+            isMet: bool,
+            message: prose({ max: LINE_CHARS_MAX }),
+          }),
         ),
       ),
     }),

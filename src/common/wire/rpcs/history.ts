@@ -10,7 +10,7 @@ import type { Span } from "../../base/span.ts";
 import { HISTORY_PAGE_MAX, LINE_CHARS_MAX } from "../limits.ts";
 import { Flaw, optional } from "../protobuf/codec.ts";
 import { type Fields, list, message } from "../protobuf/messages.ts";
-import { bool, flag, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, flag, string, prose, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
 import { header, type HeaderAnswer, key, name, type Owner, owner, spanOrWhole } from "./common.ts";
 import { pageToken } from "./reads.ts";
@@ -75,7 +75,7 @@ export interface LookupAtAnswer extends HeaderAnswer {
 }
 
 const needs = (): Need => [MOVES_VERSION, "ownership history"];
-const line = optional(text({ max: LINE_CHARS_MAX }));
+const line = optional(prose({ max: LINE_CHARS_MAX }));
 
 const pastRange: Fields<PastRange> = {
   rangeId: name,
@@ -216,7 +216,7 @@ export const listEvents: Rpc<"directory", ListEventsRequest, ListEventsAnswer> =
           timeMs: uint64(),
           keyspace: name,
           cause: name,
-          reason: string,
+          reason: prose({ max: Infinity }),
           rangeId: string,
           count: uint32(),
           isPartial: bool,

@@ -9,13 +9,13 @@ import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, LINE_CHARS_MAX, MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, flag, prose, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, reason, type RequestId, requestId, span } from "./common.ts";
 import { IN_GROUP, inDefaultShard } from "./copies.ts";
 import { type CopyProgress, copyProgress, type DataPosition, dataPosition } from "./records.ts";
 
-const line = text({ max: LINE_CHARS_MAX });
+const line = prose({ max: LINE_CHARS_MAX });
 
 /** In bytes per second. */
 export interface MoveRates {

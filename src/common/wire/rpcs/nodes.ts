@@ -8,7 +8,7 @@ import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/clu
 import { LABELS_MAX, SERVED_KEYSPACES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
-import { bool, flag, string, text, uint64 } from "../protobuf/scalars.ts";
+import { bool, flag, string, prose, text, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, type Scope, unary } from "../rpc.ts";
 import {
   addresses,
@@ -376,7 +376,7 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
       oldCopies: optional(uint64()),
       oldCopiesKept: optional(uint64()),
       rangesUnflushed: optional(uint64()),
-      unflushedWhy: optional(text({ max: 2 * WHY_CHARS_MAX })),
+      unflushedWhy: optional(prose({ max: 2 * WHY_CHARS_MAX })),
       unavailableGroups,
     }),
   },

@@ -9,7 +9,7 @@ import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, boolOrTrue, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, boolOrTrue, enumOf, flag, prose, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner, span } from "./common.ts";
 
@@ -141,7 +141,7 @@ export interface ReportReadinessAnswer {
 }
 
 const range = { rangeId: name, epoch: uint64<Epoch>({ min: 1 }) };
-const why = text({ max: WHY_CHARS_MAX });
+const why = prose({ max: WHY_CHARS_MAX });
 const incomingAsk = message<IncomingAsk>({
   askId: uint64(),
   ...range,

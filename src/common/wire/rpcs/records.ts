@@ -12,7 +12,7 @@ import type { Reason } from "../errors.ts";
 import { REFUSAL_CHARS_MAX } from "../limits.ts";
 import { type Codec, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, prose, uint32, uint64 } from "../protobuf/scalars.ts";
 import { addresses, key, name, type Owner, owner, span } from "./common.ts";
 
 export interface RangeReplica {
@@ -107,7 +107,7 @@ export const route: Codec<Route> = message({
 const boundsWish: Codec<BoundsWish> = message({
   revision: uint64({ min: 1 }),
   splitKey: optional(key),
-  refusal: optional(text({ max: REFUSAL_CHARS_MAX })),
+  refusal: optional(prose({ max: REFUSAL_CHARS_MAX })),
 });
 
 export const rangeRecord: Codec<RangeRecord> = message({

@@ -34,6 +34,7 @@ import {
 import { NodeHistory } from "./node-history.ts";
 import { withEpochs } from "./seen-epochs.ts";
 import { StoreSteps } from "./store-steps.ts";
+import { maskPasswords } from "../../../common/base/text/passwords.ts";
 
 /** A cluster without a lineage is asked for one at these intervals, which double. */
 const ASK_MS = { first: 1_000, most: 20_000 };
@@ -380,7 +381,7 @@ export class NodeLineage {
     await this.#with.memory.write(this.#record).catch((error: unknown) => {
       const problem = `${this.#with.memory.place} cannot be written (${String(error)}); repair it`;
       const { warningLog } = this.#with.client;
-      if (warningLog === undefined) process.emitWarning(problem);
+      if (warningLog === undefined) process.emitWarning(maskPasswords(problem));
       else warningLog.write("warn", "data directory fails", { problem });
     });
   }

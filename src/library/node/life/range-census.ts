@@ -15,6 +15,7 @@ import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeEntry } from "../ranges/range-entry.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
 import { type Lapses, LAPSING } from "./lapses.ts";
+import { maskPasswords } from "../../../common/base/text/passwords.ts";
 
 const SLOW_PREPARATION_MS = 30_000;
 /** The application is warned of a wait that lasts so long, and at most this often. */
@@ -191,5 +192,7 @@ export class RangeCensus {
 
 /** An application's error can hold anything, and must never get the whole report refused. */
 export function shortened(why: string): string {
-  return why.slice(0, WHY_CHARS_MAX).replace(/[\p{Cc}\p{Cs}]/gu, " ");
+  return maskPasswords(why)
+    .slice(0, WHY_CHARS_MAX)
+    .replace(/[\p{Cc}\p{Cs}]/gu, " ");
 }

@@ -7,7 +7,7 @@ import { COPIES_VERSION, GROWTH_VERSION } from "../../../base/cluster-version.ts
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../../limits.ts";
 import { optional, present } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
-import { bool, flag, string, text, uint32, uint64 } from "../../protobuf/scalars.ts";
+import { bool, flag, string, prose, text, uint32, uint64 } from "../../protobuf/scalars.ts";
 import { inKeyspace, type Rpc, unary } from "../../rpc.ts";
 import { type Header, header, keyRules, name, type Owner, owner } from "../common.ts";
 
@@ -40,7 +40,7 @@ export const reportUnreachable: Rpc<
     group: uint32(),
     nodeId: name,
     address: text({ min: 1, max: ADDRESS_CHARS_MAX }),
-    why: text({ max: WHY_CHARS_MAX }),
+    why: prose({ max: WHY_CHARS_MAX }),
   }),
   answer: message({ header, isLeader: bool }),
 });
@@ -136,7 +136,7 @@ export const getVerdict: Rpc<"directory", object, GetVerdictAnswer> = unary(
           keyspaces: list(name),
           count: uint64(),
           summary: string,
-          cause: string,
+          cause: prose({ max: Infinity }),
           remedy: string,
         }),
       ),

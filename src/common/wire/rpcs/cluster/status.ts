@@ -14,7 +14,7 @@ import {
 } from "../../limits.ts";
 import { type Codec, optional, present } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
-import { bool, flag, text, uint32, uint64, word } from "../../protobuf/scalars.ts";
+import { bool, flag, prose, text, uint32, uint64, word } from "../../protobuf/scalars.ts";
 import { type ServerRpc, unary } from "../../rpc.ts";
 import { type Header, header, name, spanOrWhole } from "../common.ts";
 import { membership, type Membership, serverFields } from "./members.ts";
@@ -187,7 +187,7 @@ const groupStatus: Codec<GroupStatus> = message({
 
 const abstention: Codec<Abstention> = message({
   reason: text({ max: NAME_CHARS_MAX }),
-  details: text({ max: LINE_CHARS_MAX }),
+  details: prose({ max: LINE_CHARS_MAX }),
 });
 
 const tlsStatus = message<TlsStatus>({
