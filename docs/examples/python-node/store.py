@@ -38,6 +38,8 @@ PUT = "REPLACE INTO entries VALUES (?, ?, ?)"
 class Store:
     def __init__(self, path):
         self._lock = threading.Lock()
+        # Other users must not read the data. SQLite gives its journal the same mode.
+        os.close(os.open(path, os.O_CREAT | os.O_RDWR, 0o600))
         self._db = sqlite3.connect(path, timeout=60, isolation_level=None, check_same_thread=False)
         self._db.executescript(SCHEMA)
 

@@ -38,7 +38,7 @@ class RedisProcess:
     def __init__(self, folder):
         self.folder = folder
         self.busy_since = math.inf  # This is when the running command began.
-        os.makedirs(folder, exist_ok=True)
+        os.makedirs(folder, mode=0o700, exist_ok=True)
         lock = os.open(folder, os.O_RDONLY)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -21,7 +21,7 @@ const { hashFunction } = await cadastre.ensureKeyspace("notes", { data: "shared"
 const leaveTimeoutMs = 60_000;
 const node = await cadastre.join({ id, address, keyspaces: ["notes"], leaveTimeoutMs, wait: true });
 rmSync(local, { recursive: true, force: true }); // The local files are only a cache.
-mkdirSync(local);
+mkdirSync(local, { mode: 0o700 });
 
 /** The tenants of the ranges that this instance owns, by name. */
 const tenants = new Map();

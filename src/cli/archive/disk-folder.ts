@@ -8,6 +8,7 @@ import { codeOf } from "../../common/disk/errors.ts";
 import { openFile } from "../../common/disk/open-file.ts";
 import { syncPath } from "../../common/disk/paths.ts";
 import { ArchiveError, type Folder } from "./ports.ts";
+import { keepPrivate } from "../../common/disk/private-directory.ts";
 
 const NOT_A_FOLDER = ["it is not a folder", "check the path"] as const;
 const PROBLEMS: Readonly<Record<string, readonly [string, string]>> = {
@@ -37,7 +38,9 @@ export function diskFolder(path: string, name: string): Folder {
       onDisk("write", async () => {
         const created = await mkdir(path, { recursive: true, mode: 0o700 });
         if (created !== undefined) await syncPath(dirname(path));
-        return readdir(path);
+        const names = await readdir(path);
+        if (names.length === 0) keepPrivate(path);
+        return names;
       }),
     write: (file, pieces) =>
       onDisk("write", async () => {

@@ -8,6 +8,7 @@ import { access, constants, mkdir, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { codeOf, fromLevelError, StorageError } from "./errors.ts";
 import { openFile } from "./open-file.ts";
+import { keepPrivate } from "./private-directory.ts";
 
 /** A file's text; undefined when there is no such file. */
 export async function readIfPresent(path: string): Promise<string | undefined> {
@@ -37,12 +38,13 @@ export async function isUsableDirectory(path: string): Promise<boolean> {
   }
 }
 
-/** Makes a directory and those above it, each durable. */
+/** Makes a directory and those above it, each durable. A new one is closed to other users. */
 export async function createDirectory(path: string): Promise<void> {
   const firstMade = await mkdir(path, { recursive: true }).catch(async (error: unknown) => {
     throw codeOf(error) === "ENOENT" ? await whyNotCreated(resolve(path), error) : error;
   });
   if (firstMade === undefined) return;
+  keepPrivate(path, { isNew: true });
   let made = resolve(path);
   for (const last = dirname(resolve(firstMade)); made !== last; made = dirname(made)) {
     await syncPath(dirname(made));

@@ -7,7 +7,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { readdir, rename, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../common/base/brands.ts";
 import { utf8ToBytes } from "../../common/base/bytes.ts";
@@ -19,9 +19,15 @@ import { fromLevelError, StorageError } from "../../common/disk/errors.ts";
 import { publishWhole } from "../../common/disk/files.ts";
 import { createLogStore, openLogStore } from "../storage/log/log-store.ts";
 import { NodeFileStore } from "../../common/disk/node-files.ts";
-import { isUsableDirectory, readIfPresent, syncPath } from "../../common/disk/paths.ts";
+import {
+  createDirectory,
+  isUsableDirectory,
+  readIfPresent,
+  syncPath,
+} from "../../common/disk/paths.ts";
 import { SnapshotFiles } from "../storage/snapshots/snapshot-files.ts";
 import type { ClusterImage } from "./load.ts";
+import { createPrivate, keepPrivate } from "../../common/disk/private-directory.ts";
 
 const BUILDING = "next-generation.partial";
 const COMMITTED = "next-generation";
@@ -68,6 +74,10 @@ export async function holdsStore(dataDir: string): Promise<boolean> {
   );
 }
 
+export function keepDataPrivate(dataDir: string): void {
+  keepPrivate(dataDir, { folders: [...STORE_NAMES] });
+}
+
 /** Builds and commits the store beside the present one, which may be in use. */
 export function stageStore(dataDir: string, store: NewStore, timers: Timers): Promise<void> {
   return stageWith(dataDir, (dir) => writeStore(dir, store, timers));
@@ -80,7 +90,8 @@ export async function stageWith(
 ): Promise<void> {
   const dir = join(dataDir, BUILDING);
   try {
-    await isUsableDirectory(dataDir);
+    if (!(await isUsableDirectory(dataDir))) await createDirectory(dataDir);
+    keepDataPrivate(dataDir);
     await rm(dir, { recursive: true, force: true });
     await write(dir);
     await rename(dir, join(dataDir, COMMITTED));
@@ -201,7 +212,7 @@ async function writeStore(dir: string, store: NewStore, timers: Timers): Promise
 }
 
 async function move(names: readonly string[], from: string, to: string): Promise<void> {
-  await mkdir(to, { recursive: true });
+  createPrivate(to);
   for (const name of names) await rename(join(from, name), join(to, name));
   await syncPath(to);
   await syncPath(from);

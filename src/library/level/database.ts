@@ -37,6 +37,7 @@ import type { UncheckedTables } from "./integrity/unchecked.ts";
 import { isWitnessed, visitPairs } from "./integrity/witnesses.ts";
 import { WrittenFile } from "./written.ts";
 import { WriteBuffer } from "./write-buffer.ts";
+import { keepPrivate } from "../../common/disk/private-directory.ts";
 
 const REOPEN_INTERVAL_MS = 250;
 const SPARE_BYTES = 1024 * 1024;
@@ -90,6 +91,7 @@ export class Database {
     let database: Database | undefined;
     try {
       database = new Database(await LockedLevel.lock(path.resolve(dir), options), logBytes);
+      keepPrivate(dir);
       await database.#start(eagerBytes);
       return database;
     } catch (cause) {

@@ -106,7 +106,9 @@ async function openHistory(
     const message = `cannot write ${file} (${cause.code}): give --history another file`;
     throw new CliError({ message, cause });
   };
-  const stream = (await open(path.resolve(context.cwd, file), "w").catch(fail)).createWriteStream();
+  const stream = (
+    await open(path.resolve(context.cwd, file), "w", 0o600).catch(fail)
+  ).createWriteStream();
   // It is told at the end.
   stream.on("error", () => undefined);
   return {

@@ -16,6 +16,7 @@ import { dataFailure, printEvents, stoppedError } from "../node/run-node.ts";
 import { servedKeyspaces } from "../node/served-keyspaces.ts";
 import { wallTimeToText } from "../../render/duration.ts";
 import type { Connection, VerbWorld } from "../../verb-world.ts";
+import { keepPrivate } from "../../../common/disk/private-directory.ts";
 
 interface DemoNodeOptions extends Omit<NodeOptions, "directory" | "keyspaces" | "storeAddress"> {
   readonly keyspaces: NodeOptions["keyspaces"] | undefined;
@@ -124,6 +125,7 @@ export async function runStore(
 ): Promise<void> {
   const interrupt = world.catchInterrupt();
   const table = await opened(`open ${options.dataDir}`, () => FencedTable.open(options.dataDir));
+  keepPrivate(options.dataDir);
   const say = (line: string): void => {
     context.stdout.write(`${wallTimeToText(world.wallNow())}  ${line}\n`);
   };

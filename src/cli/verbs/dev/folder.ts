@@ -2,7 +2,7 @@
 // files of its servers. Only a folder with the marker, or an empty one, is ever written to, and
 // only what this file knows is ever deleted.
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { stringify } from "yaml";
 import { CliError } from "../../messages/failure.ts";
@@ -11,6 +11,7 @@ import { numberOf, parseJson, textOf } from "../../json-fields.ts";
 import { LOCK_FILE } from "./lock.ts";
 import { serverAddresses } from "./ports.ts";
 import { checkStoredPort } from "./stored-port.ts";
+import { createPrivate, keepPrivate } from "../../../common/disk/private-directory.ts";
 
 const MARKER_FILE = "dev-cluster.json";
 const FORMAT = 1;
@@ -34,7 +35,7 @@ export type ServerTls = Readonly<Record<"ca" | "cert" | "key", string>>;
 /** Makes the folder if it is new, and refuses one that belongs to something else. */
 export function claimFolder(folder: string): void {
   try {
-    mkdirSync(folder, { recursive: true });
+    createPrivate(folder);
   } catch (error) {
     throw new CliError({
       message: `cannot create the folder ${folder}: ${codeOf(error)}`,
@@ -43,7 +44,8 @@ export function claimFolder(folder: string): void {
     });
   }
   const names = readdirSync(folder);
-  if (names.includes(MARKER_FILE) || names.every((name) => name === LOCK_FILE)) return;
+  if (names.includes(MARKER_FILE) || names.every((name) => name === LOCK_FILE))
+    return keepPrivate(folder);
   throw new CliError({
     message: `${folder} is not the folder of a development cluster, and it is not empty`,
     remedy: "give another one with --data-dir",

@@ -1,6 +1,5 @@
 // `cadastre dev` as a process: prepares the folder, starts the servers, tells the world through
 // cluster.json, and ends everything on a signal. What fails leaves no process and no lock behind.
-import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { optionText } from "../../../common/base/text/command-line.ts";
 import { SETTINGS } from "../../../directory/server/config/settings.ts";
@@ -32,6 +31,7 @@ import { processRef } from "./processes.ts";
 import { commandWords, isFoundFrom, readyWords, serverCount } from "./ready-words.ts";
 import type { DevRestore } from "./restore.ts";
 import { createVoice, type Voice } from "./voice.ts";
+import { createPrivate } from "../../../common/disk/private-directory.ts";
 
 export interface DevOptions {
   readonly folder: string;
@@ -127,7 +127,7 @@ async function runCluster(prepared: Prepared): Promise<void> {
   const tls = options.tls === undefined ? undefined : await devTls(options.tls, marker.servers);
   const files = writeServerConfigs(folder, marker, options.log, tls, options.allowedHosts);
   const servers = serverAddresses(marker).map((server, index) => {
-    mkdirSync(path.join(folder, `s${server.id}`), { recursive: true });
+    createPrivate(path.join(folder, `s${server.id}`));
     return { ...server, configFile: files[index] ?? "" };
   });
   let publish = (): void => undefined;

@@ -8,6 +8,7 @@ import {
   type FenceRecord,
   installStagedStore,
   readFence,
+  keepDataPrivate,
   stageWith,
 } from "../../backup/data-dir.ts";
 import type { GroupId, ServerId } from "../../../common/base/brands.ts";
@@ -50,6 +51,7 @@ export async function openDataStore(
   const { dataDir } = config.server;
   const files = new NodeFileStore(dataDir);
   await installStagedStore(dataDir);
+  keepDataPrivate(dataDir);
   if ((await inspectDataDir(dataDir)) !== "initialised") await createStore(dataDir, config, logger);
   const fence = await readFence(dataDir);
   const opened = await openLogStore({

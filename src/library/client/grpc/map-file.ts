@@ -4,17 +4,18 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { whyNotReplaceable } from "../../../common/disk/replaceable.ts";
 import type { MapStore } from "../routing/types.ts";
+import { createPrivate } from "../../../common/disk/private-directory.ts";
 
 /** No save takes so long: its process was killed. */
 const ABANDONED_MS = 3_600_000;
 
 /**
  * Stores a keyspace's map in a file; use one file per keyspace. Creates the folder if needed. A
- * crash leaves either the old map or the new one.
+ * crash leaves either the old map or the new one. Other users cannot read the file.
  */
 export function mapFile(file: string): MapStore {
   return {
@@ -27,10 +28,10 @@ export function mapFile(file: string): MapStore {
       const problem = whyNotReplaceable(file);
       if (problem !== undefined) throw new Error(`cannot write ${file}: ${problem}; name a file`);
       const draft = `${file}.draft-${randomUUID()}`;
-      await mkdir(path.dirname(file), { recursive: true });
+      createPrivate(path.dirname(file));
       await removeAbandonedDrafts(file);
       try {
-        await writeFile(draft, parts, { flush: true });
+        await writeFile(draft, parts, { flush: true, mode: 0o600 });
         await rename(draft, file);
       } finally {
         await rm(draft, { force: true });

@@ -6,6 +6,7 @@
 import { hash } from "node:crypto";
 import { type Bytes, compareBytes } from "../../../common/base/bytes.ts";
 import { KEY_DIGEST_PREFIX } from "../../../common/base/usage.ts";
+import { TOKEN_KEY_BYTES } from "../../../common/keys/token.ts";
 
 /**
  * Says whether a request's key may be a secret, or undefined if the request does not show it. It
@@ -40,6 +41,9 @@ export function distinctLength(keys: readonly Bytes[]): number {
  */
 export function keyStart(key: Bytes, length: number, rangeStart: Bytes): Bytes {
   const lengthMax = key.length < LONG_KEY_BYTES ? key.length : key.length >> 1;
-  const start = key.slice(0, Math.min(length, lengthMax));
+  const kept = key.subarray(0, Math.min(length, lengthMax));
+  // The key may be a token that a program has hashed itself, and then a bound must be one too.
+  const start = new Uint8Array(key.length === TOKEN_KEY_BYTES ? TOKEN_KEY_BYTES : kept.length);
+  start.set(kept);
   return compareBytes(start, rangeStart) < 0 ? rangeStart : start;
 }

@@ -39,6 +39,7 @@ import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
 import { jsonToLineage, type LineageMemory, lineageToJson } from "../lineage/lineage-record.ts";
 import { sealed, unsealed } from "./node-records.ts";
+import { keepPrivate } from "../../../common/disk/private-directory.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<EpochFileOptions>("openEpochFile", {
   dataDir: true,
@@ -95,6 +96,7 @@ export async function openEpochFile(
   const lineage = await openLineage(files, dataDir, content.dataUuid);
   const opened = new StoredEpochs({ files, file, bytes: bytes ?? EMPTY_BYTES, content, lineage });
   await opened.write(content.epochs);
+  if (files instanceof NodeFileStore) keepPrivate(dataDir);
   return opened;
 }
 

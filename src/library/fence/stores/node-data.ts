@@ -9,6 +9,7 @@
  * If it had been synced after all, the next grant asks for its epoch and is refused (law 46).
  */
 
+import { existsSync } from "node:fs";
 import { randomUUID } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import path from "node:path";
@@ -38,6 +39,7 @@ import {
 } from "./node-records.ts";
 import { fromOpenError } from "./open-errors.ts";
 import { originalInode } from "./trial-guard.ts";
+import { keepPrivate } from "../../../common/disk/private-directory.ts";
 
 /** Beside whatever else the node keeps in its data directory. */
 const STORE_FOLDER = "cadastre-node";
@@ -91,7 +93,10 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   // A missing addon is no fault of the directory, so its error passes as it is.
   await loadLevel();
   const folder = path.join(dataDir, STORE_FOLDER);
+  const isNew = !existsSync(dataDir);
+  keepPrivate(dataDir, { folders: [STORE_FOLDER] });
   const level = await openFolder(folder);
+  if (isNew) keepPrivate(dataDir, { isNew });
   const { db: store, lock } = level;
   const closeStore = (): Promise<void> => level.close();
   try {

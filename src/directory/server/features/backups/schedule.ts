@@ -5,7 +5,7 @@
  * without their data have the same ids, so a file must also be of the cluster's lineage (law 49).
  */
 
-import { mkdir, readdir, rm, stat } from "node:fs/promises";
+import { readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupMetrics } from "../../../admin/port.ts";
 import { BackupError } from "../../../backup/errors.ts";
@@ -20,6 +20,7 @@ import type { Clock, Logger } from "../../../replica/ports.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { BackupSettings } from "../../config/schema.ts";
 import type { OpenBackup } from "./readers.ts";
+import { createPrivate, keepPrivate } from "../../../../common/disk/private-directory.ts";
 
 /** The wait after a failure doubles from here, up to the interval. */
 const RETRY_MS = 2_000;
@@ -80,8 +81,11 @@ export class BackupSchedule {
   /** Keeps the rhythm over restarts, so that a crash loop cannot rotate the older backups away. */
   async #resume(): Promise<void> {
     const { clock, dir, everyMs, prefix, wallNowMs } = this.#options;
-    await mkdir(dir, { recursive: true });
-    for (const name of await readdir(dir)) {
+    createPrivate(dir);
+    const names = await readdir(dir);
+    // A folder with other files is not ours to close, and each backup is private anyway.
+    if (names.every((name) => name.includes(".backup"))) keepPrivate(dir);
+    for (const name of names) {
       const isLeftOver = name.startsWith(prefix) && name.endsWith(PARTIAL_SUFFIX);
       if (isLeftOver) await rm(join(dir, name), { force: true });
     }
@@ -104,7 +108,7 @@ export class BackupSchedule {
     this.#open = opened.value;
     try {
       if (this.#isStopped) return;
-      await mkdir(dir, { recursive: true });
+      createPrivate(dir);
       const { bytes } = await saveBackup(file, opened.value.pieces);
       this.#last = { atMs, bytes };
       logger.info("backupSaved", { file, bytes, durationMs: Math.round(clock.nowMs() - startMs) });
