@@ -1,6 +1,6 @@
 // A folder of development certificates: `ca.pem` and `ca-key.pem`, and `NAME.pem` and
 // `NAME-key.pem` for each certificate that the authority has issued.
-import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import { whyNotReplaceable } from "../../../common/disk/replaceable.ts";
@@ -15,6 +15,7 @@ import {
 import { TlsFiles } from "../../../common/tls/tls-files.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import { CliError } from "../../messages/failure.ts";
+import { createPrivate } from "../../../common/disk/private-directory.ts";
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_MS = 3_650 * DAY_MS;
@@ -116,7 +117,7 @@ function writePair(paths: PairPaths, pair: KeyPair): void {
   }
   const suffix = `.${process.pid}.new`;
   try {
-    mkdirSync(path.dirname(paths.key), { recursive: true });
+    createPrivate(path.dirname(paths.key));
     writeFileSync(paths.key + suffix, pair.key, { mode: 0o600, flag: "wx" });
     writeFileSync(paths.cert + suffix, pair.cert, { flag: "wx" });
     for (const file of [paths.key, paths.cert]) renameSync(file + suffix, file);
