@@ -227,7 +227,8 @@ export class NodeQueue extends RequestQueue {
     const notify = (): void => {
       const [key] = turn.missing.values();
       if (key === undefined || turn.forStart.length === 0) return;
-      const message = `the request still waits for the serial handlers of ${describeKey(key, turn)}`;
+      const described = describeKey(key, turn);
+      const message = `the request still waits for the serial handlers of ${described}`;
       // A repeat in the caller's last moments would replace this answer with a bare timeout.
       refusal = localRefusal("UNCERTAIN", message, { retryAfterMs: Math.ceil(noticeMs) + 1 });
       dismiss(line, waiter);

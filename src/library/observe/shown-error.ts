@@ -1,4 +1,6 @@
-/** An error as it may be written to a log or to standard error. */
+/**
+ * An error as it may be written to a log or to standard error.
+ */
 
 import { withoutPasswords } from "../../common/base/text/passwords.ts";
 import { StrayWrite } from "../replication/handlers.ts";
