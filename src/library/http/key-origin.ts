@@ -6,7 +6,6 @@
 
 import type { IncomingMessage } from "node:http";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";
-import { urlOf } from "../proxy/caller/call.ts";
 import { hostKey } from "../proxy/key/host.ts";
 import { decodeLoosely } from "../proxy/key/text.ts";
 import { isFromProxy } from "./caller.ts";
@@ -20,11 +19,13 @@ export function proxiedSecretCheck(url: string, host: string | undefined): Secre
 }
 
 /** For `node.http`, whose callers are gateways, and programs that choose their keys themselves. */
-export function routedSecretCheck(request: IncomingMessage): SecretCheck {
+export function routedSecretCheck(
+  request: IncomingMessage & { readonly originalUrl?: string },
+): SecretCheck {
   return (key) => {
-    const { headers } = request;
+    const { headers, originalUrl = request.url ?? "/" } = request;
     const text = Buffer.from(key).toString();
-    const isPublic = isInAddress(text, urlOf(request), headers.host);
+    const isPublic = isInAddress(text, originalUrl, headers.host);
     if (isFromProxy(headers)) return !isPublic;
     if (isPublic || key.length < CREDENTIAL_BYTES_MIN) return undefined;
     const isInHeader = Object.entries(headers).some(
