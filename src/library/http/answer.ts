@@ -30,6 +30,7 @@ import {
 } from "./response.ts";
 import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
 import type { Senders } from "./senders.ts";
+import { routedSecretCheck } from "./key-origin.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
@@ -140,6 +141,7 @@ export function httpResponder<Request extends ServedRequest>(
         caller: raw.cadastre?.caller ?? callerOf(raw, claim.value.operationId ?? "", sender.value),
         isDenial: ({ status }) => isDenial(status),
         arrivedAtMs,
+        isSecret: routedSecretCheck(raw),
         serial,
         repeatable: repeatable === true || isIdempotentMethod(method),
         bodyDigest: isBoundToBody(request, claim.value.operationId) ? digestOf(body) : undefined,
