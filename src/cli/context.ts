@@ -11,6 +11,7 @@ export interface CommandModule {
 
 /** Of the flags alone. Use credentials.ts, which also reads the environment. */
 export interface CredentialFlags {
+  readonly credentials?: string | undefined;
   readonly tlsCa?: string | undefined;
   readonly tlsCert?: string | undefined;
   readonly tlsKey?: string | undefined;

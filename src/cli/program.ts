@@ -99,6 +99,7 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
         .argParser(parseDurationMs)
         .default(parseDurationMs(DEFAULT_TIMEOUT), DEFAULT_TIMEOUT),
     )
+    .option("--credentials <file>", "use TLS with this NAME.creds (default: CADASTRE_CREDENTIALS)")
     .option("--tls-ca <file>", "use TLS and trust this CA (default: CADASTRE_TLS_CA)")
     .option("--tls-cert <file>", "certificate to identify with (default: CADASTRE_TLS_CERT)")
     .option("--tls-key <file>", "the certificate's key (default: CADASTRE_TLS_KEY)")
@@ -178,6 +179,7 @@ class Run implements CliContext {
     this.#options = {
       output: raw.output ?? "table",
       endpoints: raw.endpoints,
+      credentials: raw.credentials,
       tlsCa: raw.tlsCa,
       tlsCert: raw.tlsCert,
       tlsKey: raw.tlsKey,

@@ -24,6 +24,7 @@ import { keepTickShape } from "./tick-shape.ts";
 
 const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
   timeoutMs: true,
+  credentials: true,
   tls: true,
   logger: true,
 });
@@ -43,7 +44,15 @@ const connections = new OpenCount(
 export interface ConnectOptions {
   /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
   readonly timeoutMs?: number | undefined;
-  /** Connects with TLS, and identifies this process by certificate or token. */
+  /**
+   * Connects with TLS. It is the path of one file with this process's certificate, its key and the
+   * cluster's CA, as `cadastre certs` writes it.
+   *
+   * @example
+   * connect("10.0.0.1:7400", { credentials: "n1.creds" });
+   */
+  readonly credentials?: string | undefined;
+  /** In place of `credentials`: separate files, a token, or a mode other than `require`. */
   readonly tls?: TlsOptions | undefined;
   /**
    * Receives changes of ownership, lease trouble, failed requests and warnings. Default: no log.
@@ -64,7 +73,8 @@ export function connect(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Cadastre {
-  const { logger, timeoutMs = 10_000, tls } = options;
+  const { logger, timeoutMs = 10_000 } = options;
+  const tls = tlsOf(options);
   const servers = [endpoints]
     .flat()
     .join(",")
@@ -116,6 +126,14 @@ export function connect(
     onClosed: connections.add(log),
   };
   return revocations === undefined ? new Cadastre(host) : new SecuredCadastre(host, revocations);
+}
+
+function tlsOf({ credentials, tls }: ConnectOptions): TlsOptions | undefined {
+  if (credentials === undefined) return tls;
+  if (tls === undefined) return { ca: credentials, cert: credentials, key: credentials };
+  throw new TypeError(
+    "connect takes credentials or tls, not both; name the file as tls.ca, tls.cert and tls.key",
+  );
 }
 
 /** A handle with TLS, which also follows the cluster's revocation list. */

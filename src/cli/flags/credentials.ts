@@ -1,5 +1,6 @@
-// The credentials of a command: --tls-ca, --tls-cert, --tls-key and --token-file, or else their
-// variables. The files are checked before anything is sent, so that a mistake is reported at once.
+// The credentials of a command: --credentials, --tls-ca, --tls-cert, --tls-key and --token-file, or
+// else their variables. The files are checked before anything is sent, so that a mistake is
+// reported at once.
 import path from "node:path";
 import { expandHome, variableOf } from "../../directory/server/config/expand.ts";
 import { expiryMsOf, periodOf } from "../../common/tls/chain.ts";
@@ -21,9 +22,12 @@ export function tlsOptionsOf({ options, env, cwd, stderr }: CliContext): TlsOpti
     const expanded = expandHome(given, env);
     return path.resolve(cwd, expanded.ok ? expanded.value : given);
   };
-  const ca = fileOf(options.tlsCa, "CADASTRE_TLS_CA");
-  const cert = fileOf(options.tlsCert, "CADASTRE_TLS_CERT");
-  const key = fileOf(options.tlsKey, "CADASTRE_TLS_KEY");
+  const whole = fileOf(undefined, "CADASTRE_CREDENTIALS");
+  const partOf = (flag: string | undefined, variable: string): string | undefined =>
+    fileOf(flag ?? options.credentials, variable) ?? whole;
+  const ca = partOf(options.tlsCa, "CADASTRE_TLS_CA");
+  const cert = partOf(options.tlsCert, "CADASTRE_TLS_CERT");
+  const key = partOf(options.tlsKey, "CADASTRE_TLS_KEY");
   const tokenFile = fileOf(options.tokenFile, "CADASTRE_TOKEN_FILE");
   if ((cert === undefined) !== (key === undefined)) {
     throw usageError("--tls-cert and --tls-key belong together", "give both");

@@ -128,8 +128,8 @@ export function credentialRemedy(message: string): string | undefined {
 }
 
 const TLS_SOURCES =
-  "this command takes its TLS files from --tls-ca, --tls-cert and --tls-key, or else from " +
-  "CADASTRE_TLS_CA, CADASTRE_TLS_CERT and CADASTRE_TLS_KEY";
+  "this command takes its TLS files from --credentials, or --tls-ca, --tls-cert and --tls-key, " +
+  "or else from CADASTRE_CREDENTIALS, or CADASTRE_TLS_CA, CADASTRE_TLS_CERT and CADASTRE_TLS_KEY";
 
 /** grpc-js passes the error of a handshake on only as text. */
 const UNKNOWN_CA = /TLS handshake failed: (?:self.signed|unable to (?:get|verify))/;

@@ -58,6 +58,7 @@ export const GLOBAL_VALUE_FLAGS: readonly string[] = [
   "--output",
   "--endpoints",
   "--timeout",
+  "--credentials",
   "--tls-ca",
   "--tls-cert",
   "--tls-key",

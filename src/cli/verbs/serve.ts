@@ -8,7 +8,7 @@ import type { LoadedConfig } from "../../directory/server/config/load.ts";
 import type { HostNetwork } from "../../directory/server/config/own-name.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { usageError } from "../messages/failure.ts";
-import { addExamples } from "../messages/help.ts";
+import { addExamples, GLOBAL_VALUE_FLAGS } from "../messages/help.ts";
 
 const PROBLEMS_SHOWN = 20;
 const PROBLEM_CHARS_MAX = 400;
@@ -40,7 +40,7 @@ export function addConfigOptions(command: Command): Command {
   command.option("--config <file>", "YAML configuration file (default: CADASTRE_CONFIG)");
   for (const { flag, help, variable } of SETTINGS) {
     // The TLS flags are global options.
-    if (flag === undefined || flag.startsWith("tls-")) continue;
+    if (flag === undefined || GLOBAL_VALUE_FLAGS.includes(`--${flag}`)) continue;
     command.option(`--${flag} <value>`, `${help} (else ${variable})`);
   }
   return command;

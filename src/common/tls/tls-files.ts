@@ -50,6 +50,7 @@ export interface TlsMaterial {
   readonly identity: Identity | undefined;
 }
 
+const PEM_KEY_END = /-----END [A-Z ]*PRIVATE KEY-----/;
 const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
 export class TlsFiles {
@@ -144,8 +145,10 @@ export class TlsFiles {
 
   #parse([caText = "", certText, key]: readonly string[]): TlsMaterial {
     const { ca: caPath, cert: certPath = "", key: keyPath = "" } = this.paths;
-    const authorities = certificatesIn(caText, caPath);
-    const chain = certText === undefined ? undefined : certificatesIn(certText, certPath);
+    const isOneFile = caPath === certPath && caPath === keyPath;
+    const authorities = certificatesIn(authoritiesIn(caText, caPath, isOneFile), caPath);
+    const own = isOneFile ? certText?.split(PEM_KEY_END)[0] : certText;
+    const chain = own === undefined ? undefined : certificatesIn(own, certPath);
     const certificate = chain?.[0];
     if (certificate?.checkPrivateKey(keyIn(key ?? "", keyPath)) === false) {
       throw new TlsError(`${keyPath} is not the key of ${certPath}; give a matching pair`);
@@ -219,6 +222,17 @@ function invalidText(certificates: readonly X509Certificate[], nowMs: number): s
   const { startMs, expiryMs } = periodOf(certificates);
   if (nowMs >= expiryMs) return `expired at ${new Date(expiryMs).toISOString()}; renew it`;
   return `is not valid before ${new Date(startMs).toISOString()}; it will be used from then on`;
+}
+
+/** A credentials file holds a certificate with its issuers, its key, and then the authorities. */
+function authoritiesIn(text: string, path: string, isCredentialsFile: boolean): string {
+  const [before = "", after = ""] = text.split(PEM_KEY_END);
+  if ([before, after].every((part) => part.includes("-----BEGIN CERTIFICATE"))) return after;
+  if (!isCredentialsFile) return text;
+  throw new TlsError(
+    `${path} is not a credentials file; give a NAME.creds from \`cadastre certs\`, or join a ` +
+      "certificate, its key and the CA into one file, in that order",
+  );
 }
 
 function certificatesIn(text: string, path: string): readonly X509Certificate[] {

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { COMMANDS } from "../../kit/command-table.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
@@ -26,7 +26,7 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 test("init creates an authority, an admin and a reader, with private keys", () => {
   const names = ["admin", "ca", "reader"].flatMap((name) => [`${name}-key.pem`, `${name}.pem`]);
-  expect(new Set(readdirSync(dir))).toEqual(new Set(names));
+  expect(new Set(readdirSync(dir))).toEqual(new Set([...names, "admin.creds", "reader.creds"]));
   expect(loaded("admin").identity?.role).toBe("admin");
   expect(loaded("reader").identity?.role).toBe("reader");
   expect(statSync(`${dir}/ca-key.pem`).mode & 0o077).toBe(0);
@@ -49,6 +49,24 @@ test("issue signs the identity and the hosts, and replaces files only with --yes
   expect(loaded("n").certificate?.serialNumber).not.toBe(certificate?.serialNumber);
 });
 
+test("init writes one private file for each server and node, with all that it needs", async () => {
+  const folder = mkdtempSync(`${dir}-all-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const line = `certs init --dir ${folder} --servers a.example,10.0.0.2 --nodes n1`;
+  expect((await cadastre(line)).exitCode).toBe(0);
+  const whole = (name: string) => {
+    const file = `${folder}/${name}.creds`;
+    expect(statSync(file).mode & 0o077).toBe(0);
+    return new TlsFiles({ ca: file, cert: file, key: file }).current;
+  };
+  const { authorities, certificate, chain, identity } = whole("server-2");
+  expect(identity).toMatchObject({ role: "peer", name: "2" });
+  expect([certificate?.checkIP("10.0.0.2"), chain.length]).toEqual(["10.0.0.2", 1]);
+  expect(authorities.join("")).toBe(readFileSync(`${folder}/ca.pem`, "utf8"));
+  expect(whole("server-1").certificate?.checkHost("a.example")).toBe("a.example");
+  expect(whole("n1").identity).toMatchObject({ role: "node", name: "n1" });
+});
+
 test("a reader may have hosts, because a gateway listens", async () => {
   await cadastre("certs issue gateway --dir D --role reader --host h.example");
   expect(loaded("gateway").certificate?.checkHost("h.example")).toBe("h.example");
@@ -56,6 +74,12 @@ test("a reader may have hosts, because a gateway listens", async () => {
 
 test.each([
   ["certs init --dir D", 4, "exists"],
+  ["certs init --dir D/new --servers h:7400", 2, "--servers"],
+  ["certs init --dir D/new --nodes n1,N1", 2, "is repeated"],
+  ["certs init --dir D/new --nodes admin", 2, "certs issue"],
+  ["certs init --dir D/new --nodes ca", 2, "certs issue"],
+  [`${STATUS} --credentials D/admin.pem`, 2, "not a credentials file"],
+  [`${STATUS} --credentials D/admin.creds --tls-key D/reader-key.pem`, 2, "not the key of"],
   ["certs issue ca --dir D --role admin --yes", 2, "not ca"],
   ["certs issue admin-key --dir D --role admin --yes", 2, "-key"],
   ["certs issue ../x --dir D --role admin", 2, "letters"],

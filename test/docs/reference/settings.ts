@@ -15,6 +15,7 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
 /** Defaults that are not constants. */
 const DERIVED: Readonly<Record<string, string>> = {
   "backup.dir": "none",
+  credentials: "no TLS",
   "tls.ca": "no TLS",
   "tls.cert": "no TLS",
   "tls.key": "no TLS",

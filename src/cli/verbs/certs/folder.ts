@@ -1,5 +1,5 @@
-// A folder of development certificates: `ca.pem` and `ca-key.pem`, and `NAME.pem` and
-// `NAME-key.pem` for each certificate that the authority has issued.
+// A folder of certificates: `ca.pem` and `ca-key.pem`, and `NAME.pem` and `NAME-key.pem` for each
+// certificate that the authority has issued. `NAME.creds` holds those two and `ca.pem` in one file.
 import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { commandLine } from "../../../common/base/text/command-line.ts";
@@ -29,6 +29,7 @@ export interface PairPaths {
 }
 
 export interface Issued extends PairPaths {
+  readonly credentials: string;
   readonly identity: Identity;
   readonly hosts: readonly string[];
   readonly expires: Date;
@@ -42,31 +43,51 @@ export interface IssueOptions {
   readonly replaces?: boolean | undefined;
 }
 
+interface FileText {
+  readonly file: string;
+  readonly text: string;
+}
+
 export function pathsOf(folder: string, name: string): PairPaths {
   return { cert: path.join(folder, `${name}.pem`), key: path.join(folder, `${name}-key.pem`) };
 }
 
-/** Creates the authority, and a certificate each for `admin` and `reader`. */
-export async function initFolder(folder: string): Promise<readonly Issued[]> {
-  const roles = ["admin", "reader"] as const;
-  for (const name of ["ca", ...roles]) {
-    checkAbsent(pathsOf(folder, name), "give another --dir, or add to it with `certs issue`");
-  }
-  writePair(pathsOf(folder, "ca"), await createAuthority(validityOf(AUTHORITY_MS)));
-  const identities = roles.map((role) => ({ role, name: role, keyspaces: undefined }));
-  return Promise.all(
-    identities.map((identity) => issueInto(folder, { name: identity.name, identity, hosts: [] })),
-  );
+/** Creates the authority, and a certificate each for `admin`, `reader` and the `others`. */
+export async function initFolder(
+  folder: string,
+  others: readonly IssueOptions[] = [],
+): Promise<readonly Issued[]> {
+  const callers = (["admin", "reader"] as const).map((role) => ({
+    name: role,
+    identity: { role, name: role, keyspaces: undefined },
+    hosts: [],
+  }));
+  const all = [...callers, ...others];
+  const remedy = "give another --dir, or add to it with `certs issue`";
+  const ca = pathsOf(folder, "ca");
+  checkAbsent([ca.cert, ca.key], remedy);
+  for (const { name } of all) checkAbsent(Object.values(issuedPathsOf(folder, name)), remedy);
+  const pair = await createAuthority(validityOf(AUTHORITY_MS));
+  writeFiles({ file: ca.cert, text: pair.cert }, [{ file: ca.key, text: pair.key }]);
+  return Promise.all(all.map((options) => issueInto(folder, options)));
 }
 
 export async function issueInto(folder: string, options: IssueOptions): Promise<Issued> {
   const { identity, hosts, validForMs = CERTIFICATE_MS } = options;
-  const paths = pathsOf(folder, options.name);
+  const paths = issuedPathsOf(folder, options.name);
   const authority = authorityIn(folder);
-  if (options.replaces !== true) checkAbsent(paths, "add --yes to replace it");
+  if (options.replaces !== true) checkAbsent(Object.values(paths), "add --yes to replace it");
   const validity = validityOf(validForMs);
-  writePair(paths, await issueCertificate(authority, { identity, hosts, ...validity }));
+  const { cert, key } = await issueCertificate(authority, { identity, hosts, ...validity });
+  writeFiles({ file: paths.cert, text: cert }, [
+    { file: paths.key, text: key },
+    { file: paths.credentials, text: cert + key + authority.trusted },
+  ]);
   return { ...paths, identity, hosts, expires: validity.notAfter };
+}
+
+function issuedPathsOf(folder: string, name: string): Record<keyof PairPaths | "credentials", string> {
+  return { ...pathsOf(folder, name), credentials: path.join(folder, `${name}.creds`) };
 }
 
 /** Issues `server-ID.pem` for the loopback addresses, unless there is one that has not expired. */
@@ -82,7 +103,8 @@ export async function ensureServerCertificate(folder: string, id: number): Promi
   return paths;
 }
 
-function authorityIn(folder: string): KeyPair {
+/** `trusted` has every authority of `ca.pem`, which holds two while the CA is being replaced. */
+function authorityIn(folder: string): KeyPair & { readonly trusted: string } {
   const paths = pathsOf(folder, "ca");
   if (!existsSync(paths.cert) || !existsSync(paths.key)) {
     throw new CliError({
@@ -91,8 +113,8 @@ function authorityIn(folder: string): KeyPair {
       exit: EXIT.notFound,
     });
   }
-  const { certificate, options } = new TlsFiles({ ca: paths.cert, ...paths }).current;
-  return { cert: String(certificate), key: options.key as string };
+  const { authorities, certificate, options } = new TlsFiles({ ca: paths.cert, ...paths }).current;
+  return { cert: String(certificate), key: options.key as string, trusted: authorities.join("") };
 }
 
 function validityOf(forMs: number): Validity {
@@ -100,15 +122,15 @@ function validityOf(forMs: number): Validity {
   return { notBefore: new Date(nowMs - CLOCK_SKEW_MS), notAfter: new Date(nowMs + forMs) };
 }
 
-function checkAbsent({ cert, key }: PairPaths, remedy: string): void {
-  const found = [cert, key].find((file) => existsSync(file));
+function checkAbsent(files: readonly string[], remedy: string): void {
+  const found = files.find((file) => existsSync(file));
   if (found === undefined) return;
   throw new CliError({ message: `${found} exists`, remedy, exit: EXIT.conflict });
 }
 
 /** Each file is replaced by a rename, so that a running process never reads half of one. */
-function writePair(paths: PairPaths, pair: KeyPair): void {
-  for (const file of [paths.cert, paths.key]) {
+function writeFiles(cert: FileText, secrets: readonly FileText[]): void {
+  for (const { file } of [cert, ...secrets]) {
     const problem = whyNotReplaceable(file);
     if (problem === undefined) continue;
     const remedy = "give another --dir or another name";
@@ -116,12 +138,14 @@ function writePair(paths: PairPaths, pair: KeyPair): void {
   }
   const suffix = `.${process.pid}.new`;
   try {
-    mkdirSync(path.dirname(paths.key), { recursive: true });
-    writeFileSync(paths.key + suffix, pair.key, { mode: 0o600, flag: "wx" });
-    writeFileSync(paths.cert + suffix, pair.cert, { flag: "wx" });
-    for (const file of [paths.key, paths.cert]) renameSync(file + suffix, file);
+    mkdirSync(path.dirname(cert.file), { recursive: true });
+    for (const { file, text } of secrets) {
+      writeFileSync(file + suffix, text, { mode: 0o600, flag: "wx" });
+    }
+    writeFileSync(cert.file + suffix, cert.text, { flag: "wx" });
+    for (const { file } of [...secrets, cert]) renameSync(file + suffix, file);
   } catch (error) {
-    const message = `cannot write ${paths.cert} (${(error as NodeJS.ErrnoException).code})`;
+    const message = `cannot write ${cert.file} (${(error as NodeJS.ErrnoException).code})`;
     throw new CliError({ message, remedy: "check the folder and its permissions", cause: error });
   }
 }

@@ -28,7 +28,7 @@ export function tlsModeOf(context: CliContext, { listenTls }: FrontFlags): TlsMo
   const byMode = tls?.mode === "require" ? "required" : "optional";
   if (tls?.cert !== undefined) return listenTls ?? byMode;
   if (listenTls === undefined) return undefined;
-  const remedy = "give --tls-ca, --tls-cert and --tls-key";
+  const remedy = "give --credentials, or --tls-ca, --tls-cert and --tls-key";
   throw usageError(`--listen-tls ${listenTls} needs a certificate`, remedy);
 }
 

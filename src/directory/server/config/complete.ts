@@ -33,7 +33,8 @@ export function completeConfig(
   const own = merged.cluster.servers?.find(({ id }) => id === merged.server.id);
   const listen = listenOf(merged, own);
   const missing = KINDS.filter((kind) => listen[kind] === undefined);
-  const security = securityOf(merged.tls, merged.auth);
+  const file = merged.credentials;
+  const security = securityOf({ ca: file, cert: file, key: file, ...merged.tls }, merged.auth);
   const problems = [
     ...(hasStore
       ? []

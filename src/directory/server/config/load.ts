@@ -149,10 +149,10 @@ function mergeDeep(below: Readonly<Tree>, above: Readonly<Tree>): Tree {
 function applySettings(tree: Tree, sources: ConfigSources): ReadonlyMap<string, string> {
   const origins = new Map<string, string>();
   for (const setting of SETTINGS) {
-    const flagText = setting.flag === undefined ? undefined : sources.flags[setting.flag];
-    const text = flagText ?? variableOf(sources.env, setting.variable);
-    if (text === undefined) continue;
-    origins.set(setting.path, flagText === undefined ? setting.variable : `--${setting.flag}`);
+    const given = givenFor(setting, sources);
+    if (given === undefined) continue;
+    const [origin, text] = given;
+    origins.set(setting.path, origin);
     const keys = setting.path.split(".");
     const last = keys.pop() ?? setting.path;
     let at = tree;
@@ -163,6 +163,19 @@ function applySettings(tree: Tree, sources: ConfigSources): ReadonlyMap<string, 
     at[last] = settingValue(setting, text);
   }
   return origins;
+}
+
+/** The flag or variable that gives a setting, and its text. `credentials` gives three settings. */
+function givenFor(
+  setting: Setting,
+  { env, flags }: ConfigSources,
+): readonly [origin: string, text: string] | undefined {
+  const isTlsFile = /^tls\.(?:ca|cert|key)$/.test(setting.path);
+  const sources = [setting, ...SETTINGS.filter(({ path }) => isTlsFile && path === "credentials")];
+  return [
+    ...sources.map(({ flag = "" }) => [`--${flag}`, flags[flag]] as const),
+    ...sources.map(({ variable }) => [variable, variableOf(env, variable)] as const),
+  ].find((one): one is readonly [string, string] => one[1] !== undefined);
 }
 
 /** The text of a variable or flag as a value; nonsense is left for the schema to refuse. */
@@ -217,7 +230,7 @@ function resolveText(
   const isFolder = name === "server.dataDir";
   // Whoever sets a variable or a flag has had a shell to expand it.
   let text = origin === undefined ? expandVariables(written, sources.env) : ok(written);
-  const isFile = /^(?:backup\.dir|tls\.|auth\.(?:keySet|revoked))/.test(name);
+  const isFile = /^(?:backup\.dir|credentials|tls\.|auth\.(?:keySet|revoked))/.test(name);
   if ((isFolder || isFile) && text.ok) text = expandHome(text.value, sources.env);
   if (text.ok && text.value.includes("\ufffd"))
     text = failed("is not valid UTF-8; save it as UTF-8");

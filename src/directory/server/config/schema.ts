@@ -40,6 +40,7 @@ export interface MergedConfig {
   readonly nodes: NodeSettings;
   readonly backup: BackupSettings;
   readonly integrity: IntegritySettings;
+  readonly credentials?: string;
   readonly tls: TlsSection;
   readonly auth: AuthSection;
   readonly http: HttpSettings;
@@ -276,6 +277,7 @@ const schema = z.strictObject({
   // A higher number would hold nothing, and its author would find out only when rolling back.
   maxClusterVersion: z.int().min(FIRST_VERSION).max(SUPPORTED_VERSION).exactOptional(),
   limits: limitsSchema,
+  credentials: z.string().min(1).exactOptional(),
   tls: tlsSchema,
   auth: authSchema,
   http: httpSchema,

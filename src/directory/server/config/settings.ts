@@ -27,6 +27,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("cluster.id", "text", "id of the cluster, 32 hex digits", "cluster-id"),
   setting("cluster.servers", "yaml", "all servers, as a YAML or JSON list"),
   setting("cluster.join", "yaml", "true: join an existing cluster as a new server"),
+  setting("credentials", "text", "one file in place of tls.ca, tls.cert and tls.key", "credentials"),
   setting("tls.ca", "text", "PEM file of the certificate authorities to trust", "tls-ca"),
   setting("tls.cert", "text", "PEM file of this server's certificate", "tls-cert"),
   setting("tls.key", "text", "PEM file of the certificate's key", "tls-key"),
