@@ -8,7 +8,6 @@
  */
 
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { isHostAllowed } from "../../directory/admin/hosts.ts";
 import type { HttpGuard } from "../../directory/admin/server.ts";
 import type { Front } from "../../library/proxy/front.ts";
 import { OWNER_HEADER } from "../../library/proxy/headers.ts";
@@ -16,7 +15,6 @@ import { KEEP_ALIVE_MS } from "./limits.ts";
 import { refuse } from "./refuse.ts";
 
 const ROUTE = "/v1/owner";
-const OTHER_HOST = "this host name is not allowed; add it to --allowed-hosts, or use an IP address";
 const NO_MAP = { reason: "TRANSIENT", message: "no map has been received yet; try again" } as const;
 const WITHOUT_TLS: HttpGuard = {
   createServer,
@@ -27,18 +25,16 @@ const WITHOUT_TLS: HttpGuard = {
 export interface OwnerRouteOptions {
   /** Returns undefined until the process can route. */
   readonly front: () => Front | undefined;
-  readonly allowedHosts: readonly string[] | undefined;
   readonly onError: (error: unknown) => void;
 }
 
 /** Returns a guard whose servers also answer the route. */
 export function withOwnerRoute(
-  { allowedHosts, front, onError }: OwnerRouteOptions,
+  { front, onError }: OwnerRouteOptions,
   guard: HttpGuard = WITHOUT_TLS,
 ): HttpGuard {
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const isAllowed = !allowedHosts || isHostAllowed(request.headers.host, allowedHosts);
-    const denial = isAllowed ? await guard.denialOf(request, ROUTE, "reader") : OTHER_HOST;
+    const denial = await guard.denialOf(request, ROUTE, "reader");
     if (denial !== undefined) return refuse(response, 403, { reason: "DENIED", message: denial });
     const owner = front()?.ownerOf(request, (request.url ?? "").slice(ROUTE.length));
     if (owner === undefined) return refuse(response, 503, NO_MAP);

@@ -29,6 +29,8 @@ export interface FrontOptions extends ListenerOptions, StopTimes {
   readonly keyspace: string;
   /** host:port of probes and metrics. */
   readonly http?: string | undefined;
+  /** host:port at which others reach this process. Its probes' port answers to that host too. */
+  readonly advertise?: string | undefined;
   readonly allowedHosts?: readonly string[] | undefined;
   readonly tls?: Pick<PortTlsOptions, "files" | "mode" | "revocations"> | undefined;
   readonly logger: Logger;
@@ -106,7 +108,7 @@ async function leave(backend: Backend): Promise<Error | undefined> {
 }
 
 async function openAdmin(
-  { allowedHosts, http, logger }: FrontOptions,
+  { advertise, allowedHosts, http, listen, logger }: FrontOptions,
   tls: PortTls | undefined,
   front: OwnerRouteOptions["front"],
   read: () => FrontFacts,
@@ -114,9 +116,9 @@ async function openAdmin(
   if (http === undefined) return undefined;
   const { host, port } = splitAddress(http);
   const onError = (error: unknown): void => logger.error("adminRequestFailed", { error });
-  const hosts = allowedHosts && [...allowedHosts, host];
-  const guard = withOwnerRoute({ allowedHosts: hosts, front, onError }, tls?.guard);
-  const shared = { setting: "--http", allowedHosts, guard, onError };
+  const guard = withOwnerRoute({ front, onError }, tls?.guard);
+  const ownHosts = [listen, advertise ?? listen].map((address) => splitAddress(address).host);
+  const shared = { setting: "--http", allowedHosts, ownHosts, guard, onError };
   const serveAt = (at: string): Promise<AdminServer> =>
     serveSurface(frontSurface(read), { ...shared, listen: { host: at, port } });
   const admin = await serveAt(host);

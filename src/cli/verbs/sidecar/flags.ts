@@ -70,7 +70,7 @@ export function addPortFlags(command: Command): Command {
       "address for /livez, /readyz, /metrics and /v1/owner",
       parseAddress,
     )
-    .option("--allowed-hosts <names>", "host names that --http answers to (default: any)")
+    .option("--allowed-hosts <names>", "host names for --http, besides its own and localhost")
     .option("--deadline <duration>", "longest wait for a key's owner (default: 20s)", parseTimeMs)
     .option("--max-waiting <n>", "requests that may wait for one owner (default: 4096)", parseCount)
     .option("--max-replay <size>", "largest body that is sent again (default: 1MiB)", parseReplay)
