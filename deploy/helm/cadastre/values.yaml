@@ -28,6 +28,10 @@ tls:
   # Servers pick up changes to it without a restart.
   secretName: ""
 
+# The consent to run while anybody who reaches the pods can read or delete all data. The chart needs
+# it with tls.enabled false, and while config.tls.mode is accept or prefer.
+insecure: false
+
 # Further settings, as in docs/reference/configuration.md. The Secret is mounted at /etc/cadastre/tls:
 #   auth: {keySet: /etc/cadastre/tls/jwks.json, revoked: /etc/cadastre/tls/revoked}
 # Add auth.subjects to give roles to service accounts, and http.allowedHosts (docs/operate/secure.md).
@@ -41,8 +45,8 @@ storage:
 
 # There is no CPU limit, because throttling delays heartbeats and renewals.
 resources:
-  requests: {cpu: "1", memory: 1Gi}
-  limits: {memory: 2Gi}
+  requests: { cpu: "1", memory: 1Gi }
+  limits: { memory: 2Gi }
 
 # required: one server per Kubernetes node. preferred: servers may share one, for test clusters.
 antiAffinity: required

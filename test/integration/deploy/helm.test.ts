@@ -19,6 +19,7 @@ interface Probe {
 
 interface Container extends Record<"startupProbe" | "livenessProbe" | "readinessProbe", Probe> {
   readonly args: readonly string[];
+  readonly env: readonly { readonly name: string; readonly value?: string }[];
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
 }
@@ -85,7 +86,7 @@ test("the chart passes Helm's lint, and has what a quorum needs to form and to s
 });
 
 test.each([
-  [["initialServers=1", "tls.enabled=false"], ["1"]],
+  [["initialServers=1", "tls.enabled=false", "insecure=true"], ["1"]],
   [
     ["initialServers=5", "config.storage.logTrailingBytes=16777216"],
     ["1", "2", "3", "4", "5"],
@@ -109,8 +110,35 @@ test.each([
   ["serverIds.0=2", "never used"],
   ["replicas=4,serverIds.0=4", "never used"],
   ["tls.enable=false", "enable"],
+  ["tls.enabled=false", "--set insecure=true"],
+  ["config.tls.mode=prefer", "--set insecure=true"],
+  ["extraEnv[0].name=CADASTRE_TLS_MODE,extraEnv[0].value=accept", "--set insecure=true"],
 ])("the value %s is refused", (value, message) => {
   expect(() => render(value)).toThrow(message);
+});
+
+test.each([
+  "insecure=true",
+  "extraEnv[0].name=CADASTRE_INSECURE,extraEnv[0].value=1",
+  "insecure=true,extraEnv[0].name=CADASTRE_INSECURE,extraEnv[0].value=1",
+])("without TLS, %s gives the pods the consent once, and the names of their Service", (consent) => {
+  const manifests = render("tls.enabled=false", consent, "config.http.allowedHosts={mine.test}");
+  const { env } = there(find(manifests, "StatefulSet").spec.template.spec.containers[0]);
+  expect(env.filter(({ name }) => name === "CADASTRE_INSECURE")).toMatchObject([{ value: "1" }]);
+  const text = there(find(manifests, "ConfigMap").data["cadastre-1.yaml"]);
+  // A pod of an older release may restart with this file, and would reject the key.
+  expect(text).not.toContain("insecure");
+  const names = [
+    "mine.test",
+    "cadastre-peers",
+    "cadastre-peers.prod.svc",
+    "cadastre-1.cadastre-peers",
+  ];
+  expect(loadConfig({ file: { name: "f", text }, env: {}, flags: {} })).toHaveProperty(
+    "value.config.http.allowedHosts",
+    expect.arrayContaining(names),
+  );
+  expect(JSON.stringify(render())).not.toMatch(/INSECURE|allowedHosts/);
 });
 
 test("pods start with the certificates of the notes, and one that lost its disk is replaced", async () => {

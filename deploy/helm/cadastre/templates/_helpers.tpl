@@ -67,3 +67,24 @@ released charts accept it.
 {{- end -}}
 {{- toJson $texts -}}
 {{- end -}}
+
+{{/* The value that extraEnv gives a variable. Takes a list of the root context and the name. */}}
+{{- define "cadastre.variable" -}}
+{{- range (first .).Values.extraEnv -}}
+  {{- if eq (toString .name) (last $) }}{{ get . "value" | toString | trim | lower }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* "true" if the servers admit callers without TLS. It fails if nobody has consented to that. */}}
+{{- define "cadastre.isOpen" -}}
+{{- $tls := get (.Values.config | default dict) "tls" | default dict -}}
+{{- $mode := include "cadastre.variable" (list . "CADASTRE_TLS_MODE") | default (get $tls "mode" | toString | lower) -}}
+{{- if or (not .Values.tls.enabled) (has $mode (list "accept" "prefer")) -}}
+  {{- $variable := include "cadastre.variable" (list . "CADASTRE_INSECURE") -}}
+  {{- if not (or .Values.insecure (has $variable (list "1" "true" "yes" "on"))) -}}
+    {{- $cause := ternary (print "tls.mode is " $mode) "tls.enabled is false" .Values.tls.enabled -}}
+    {{- fail (print $cause ", so anybody who reaches the pods could read or delete all data; require TLS (docs/operate/secure.md), or on a network that you trust, add --set insecure=true") -}}
+  {{- end -}}
+true
+{{- end -}}
+{{- end -}}

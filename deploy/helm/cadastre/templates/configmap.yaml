@@ -31,6 +31,16 @@ data:
     {{- $own := printf "/etc/cadastre/tls/server-%d" $id }}
     {{- $_ := set $config "tls" (dict "ca" "/etc/cadastre/tls/ca.pem" "cert" (print $own ".pem") "key" (print $own "-key.pem")) }}
   {{- end }}
+  {{- $config = mergeOverwrite $config (omit (deepCopy $.Values.config) "maxClusterVersion") }}
+  {{- /* Without TLS the HTTP port checks host names, so it is told those of its Service and pod. */}}
+  {{- if include "cadastre.isOpen" $ }}
+    {{- $hosts := get (get $config "http" | default dict) "allowedHosts" | default list }}
+    {{- if kindIs "string" $hosts }}{{ $hosts = splitList "," (nospace $hosts) }}{{ end }}
+    {{- range list "" (print "." $.Release.Namespace) (print "." $.Release.Namespace ".svc") (print "." (include "cadastre.domain" $)) }}
+      {{- $hosts = concat $hosts (list (print $name "-peers" .) (printf "%s-%d.%s-peers%s" $name $pod $name .)) }}
+    {{- end }}
+    {{- $config = mergeOverwrite $config (dict "http" (dict "allowedHosts" $hosts)) }}
+  {{- end }}
   {{ $name }}-{{ $pod }}.yaml: |
-    {{- mergeOverwrite $config (omit (deepCopy $.Values.config) "maxClusterVersion") | toYaml | nindent 4 }}
+    {{- toYaml $config | nindent 4 }}
 {{- end }}

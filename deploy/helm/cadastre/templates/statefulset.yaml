@@ -82,6 +82,9 @@ spec:
             {{- with .Values.maxClusterVersion | default (get (.Values.config | default dict) "maxClusterVersion") }}
             - {name: CADASTRE_MAX_CLUSTER_VERSION, value: {{ quote . }}}
             {{- end }}
+            {{- if and (include "cadastre.isOpen" .) (not (include "cadastre.variable" (list . "CADASTRE_INSECURE"))) }}
+            - {name: CADASTRE_INSECURE, value: "1"}
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ include "cadastre.texts" (list "extraEnv" .) }}
             {{- end }}
