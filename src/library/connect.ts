@@ -9,7 +9,10 @@ import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
 import { openRevocationFeed } from "./client/grpc/process-revocations.ts";
 import type { RevocationFeed } from "./client/grpc/revocation-feed.ts";
-import { currentEndpoints } from "./client/client.ts";
+import { type Client, currentEndpoints } from "./client/client.ts";
+import { despiteLoad, untilAvailable, type WaitOptions } from "./client/until-available.ts";
+import { checkTransferAddress } from "./replication/grpc/transfer-exposure.ts";
+import type { ClusterStatus } from "../common/wire/rpcs/cluster/status.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";
 import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls-files.ts";
@@ -116,6 +119,8 @@ export function connect(
     localNodes,
     loadOwners: async () => (await import("./owners.ts")).OWNERS,
     openNodeData: async (dir) => (await import("./fence/stores/node-data.ts")).openNodeData(dir),
+    checkTransferAddress: (address, waiting) =>
+      checkTransferAddress(address, tls, () => statusAtStart(client, waiting)),
     openTransfer: async (address, serve, bound, checkPass) => {
       const { openTransfer } = await import("./replication/grpc/transfer.ts");
       return openTransfer(address, serve, files, bound, checkPass, revocations);
@@ -126,6 +131,13 @@ export function connect(
     onClosed: connections.add(log),
   };
   return revocations === undefined ? new Cadastre(host) : new SecuredCadastre(host, revocations);
+}
+
+function statusAtStart(client: Client, waiting: WaitOptions): Promise<ClusterStatus> {
+  const options = { ...waiting, timers: processTimers };
+  const read = (): Promise<ClusterStatus> =>
+    client.cluster.getStatus({}, { signal: waiting.signal });
+  return untilAvailable(() => despiteLoad(read, options), options);
 }
 
 function tlsOf({ credentials, tls }: ConnectOptions): TlsOptions | undefined {

@@ -4,6 +4,7 @@
  */
 
 import type { RequestListener, Server } from "node:http";
+import type { WaitOptions } from "./client/until-available.ts";
 import type { Client } from "./client/client.ts";
 import type { Clock, Timers } from "./client/ports.ts";
 import type { RenewalThread } from "./fence/grpc/renewal-thread.ts";
@@ -37,6 +38,8 @@ export interface Host {
   readonly closing?: AbortSignal | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
+  /** The address to bind for a transfer port, or a rejection. Absent where there is no network. */
+  readonly checkTransferAddress?: (address: string, waiting: WaitOptions) => Promise<string>;
   /** Opens the port on which a node with a mover receives data. */
   readonly openTransfer: OpenTransfer;
   /** Only the simulation sets them. */

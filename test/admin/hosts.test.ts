@@ -10,7 +10,8 @@ listen: {http: "0.0.0.0:3"}
 cluster: {servers: [{id: 1, grpc: "own.test:1", peer: "own.test:2", http: "own.test:3"}]}
 http: {allowedHosts: [A.test, "*.b.test"]}`;
 const loaded = loadConfig({ file: { name: "f", text }, env: {}, flags: {} });
-const allowed = there(loaded.ok ? loaded.value.config.http?.allowedHosts : undefined);
+const http = there(loaded.ok ? loaded.value.config.http : undefined);
+const allowed = [...there(http.allowedHosts), ...there(http.ownHosts)];
 
 test.each(["a.TEST.:80", "x.y.b.test", "own.test", "10.0.0.7:7402", "[::1]", "[::1]:1", undefined])(
   "%s is allowed",

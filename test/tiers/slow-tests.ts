@@ -61,6 +61,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/security/modes",
   },
   {
+    sources: `docs/operate src/common/tls src/cli/flags src/cli/verbs src/directory/server/config
+      src/library/connect.ts src/library/replication/grpc`,
+    tests: "integration/security/three-machines",
+  },
+  {
     sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net
       src/directory/server src/library/fence src/library/replication`,
     tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade

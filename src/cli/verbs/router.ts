@@ -1,8 +1,8 @@
 // `cadastre router`: a process between the directory and many clients. It holds one watch at the
 // servers, and serves look-ups and watches from what that tells.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { Security } from "../../directory/server/transport/auth/security.ts";
-import type { ServerLog } from "../../directory/server/process/logging.ts";
+import type { RouterOptions } from "../../directory/router/process.ts";
+import type { SecuritySettings } from "../../directory/server/config/security.ts";
 import { parseAddress, parseDurationMs } from "../flags/arguments.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { tlsOptionsOf } from "../flags/credentials.ts";
@@ -19,6 +19,7 @@ interface RouterFlags {
   readonly listen: string;
   readonly http?: string;
   readonly allowedHosts?: string;
+  readonly insecure?: boolean;
   readonly maxStaleness: number;
 }
 
@@ -33,7 +34,11 @@ export function routerCommand(world: VerbWorld): CommandModule {
         )
         .requiredOption("--listen <host:port>", "address to listen on for clients", parseAddress)
         .option("--http <host:port>", "address for /livez, /readyz and /metrics", parseAddress)
-        .option("--allowed-hosts <names>", "host names that --http answers to (default: any)")
+        .option("--allowed-hosts <names>", "host names for --http, besides its own and localhost")
+        .option(
+          "--insecure",
+          "listen beyond loopback without requiring TLS (else CADASTRE_INSECURE)",
+        )
         .addOption(
           new Option(
             "--max-staleness <duration>",
@@ -61,7 +66,7 @@ function parseStalenessMs(text: string): number {
 }
 
 async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags): Promise<void> {
-  const { http, listen, maxStaleness: maxStalenessMs } = flags;
+  const { maxStaleness: maxStalenessMs } = flags;
   const { runRouter } = await import("../../directory/router/process.ts");
   const { createServerLog } = await import("../../directory/server/process/logging.ts");
   const { loadHttp, loadLimits } = await import("../../directory/server/config/load.ts");
@@ -72,12 +77,16 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   if (!hosts.ok) throw usageError(hosts.error.join("; "));
   const format = context.options.output === "json" ? "json" : "pretty";
   const logger = createServerLog({ serverName: "router", level: "info", format });
-  const security = await openSecurity(context, logger);
+  const securitySettings = await securitySettingsOf(context);
+  const { listen, http, ownHosts } = await portsOf(context, flags, securitySettings);
+  const { Security } = await import("../../directory/server/transport/auth/security.ts");
+  const security =
+    securitySettings && (await Security.open(securitySettings, { role: "router" }, logger));
   await withConnection(world, context, async ({ client, tls }) => {
     if (tls !== undefined) tlsFilesOf(tls).onDialFailed = security?.trust.files.onDialFailed;
     const interrupt = world.catchInterrupt(logger);
     try {
-      const settings = { listen, http, maxStalenessMs, limits: limits.value, security };
+      const settings = { listen, http, ownHosts, maxStalenessMs, limits: limits.value, security };
       await runRouter({ ...settings, ...hosts.value, client, logger, signal: interrupt.signal });
     } catch (error) {
       const name = error instanceof Error ? error.name : undefined;
@@ -93,7 +102,7 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
 }
 
 /** A router uses one certificate both for its own ports and as a client of its upstream. */
-async function openSecurity(context: CliContext, logger: ServerLog): Promise<Security | undefined> {
+async function securitySettingsOf(context: CliContext): Promise<SecuritySettings | undefined> {
   const { loadSecurity } = await import("../../directory/server/config/load.ts");
   const tls = tlsOptionsOf(context);
   const flags = {
@@ -104,7 +113,24 @@ async function openSecurity(context: CliContext, logger: ServerLog): Promise<Sec
   };
   const settings = loadSecurity({ env: context.env, flags });
   if (!settings.ok) throw usageError(settings.error.join("; "));
-  if (settings.value === undefined) return undefined;
-  const { Security } = await import("../../directory/server/transport/auth/security.ts");
-  return Security.open(settings.value, { role: "router" }, logger);
+  return settings.value;
+}
+
+/** Refuses a port that would be open to the network without TLS and without the consent. */
+async function portsOf(
+  { env }: CliContext,
+  { http, insecure, listen }: RouterFlags,
+  security: SecuritySettings | undefined,
+): Promise<Pick<RouterOptions, "http" | "listen" | "ownHosts">> {
+  const { loadInsecure } = await import("../../directory/server/config/load.ts");
+  const { splitAddress } = await import("../../directory/server/config/schema.ts");
+  const { checkRouterConsent } = await import("../flags/consent.ts");
+  const consent = loadInsecure(env, insecure === true);
+  if (!consent.ok) throw usageError(consent.error.join("; "));
+  const given = { insecure: consent.value, security };
+  return {
+    listen: await checkRouterConsent("--listen", listen, given),
+    http: http === undefined ? undefined : await checkRouterConsent("--http", http, given),
+    ownHosts: [listen, http ?? listen].map((address) => splitAddress(address).host),
+  };
 }

@@ -29,7 +29,8 @@ export const serveCommand: CommandModule = {
     command.action(async () => {
       const { runServeProcess } = await import("../process/serve-process.ts");
       const options = command.optsWithGlobals<ServeOptions>();
-      const loaded = await checkOwnName(await loadServeConfig(options, context));
+      const given = await checkOwnName(await loadServeConfig(options, context));
+      const loaded = await checkConsent(given);
       const { startServer } = await import("../../directory/server/process/process.ts");
       await runServeProcess({ context, loaded, startServer });
     });
@@ -38,15 +39,18 @@ export const serveCommand: CommandModule = {
 
 export function addConfigOptions(command: Command): Command {
   command.option("--config <file>", "YAML configuration file (default: CADASTRE_CONFIG)");
-  for (const { flag, help, variable } of SETTINGS) {
+  for (const { flag, help, kind, variable } of SETTINGS) {
     // The TLS flags are global options.
     if (flag === undefined || GLOBAL_VALUE_FLAGS.includes(`--${flag}`)) continue;
-    command.option(`--${flag} <value>`, `${help} (else ${variable})`);
+    command.option(
+      kind === "switch" ? `--${flag}` : `--${flag} <value>`,
+      `${help} (else ${variable})`,
+    );
   }
   return command;
 }
 
-export type ServeOptions = Readonly<Record<string, string | undefined>>;
+export type ServeOptions = Readonly<Record<string, string | true | undefined>>;
 
 export async function loadServeConfig(
   options: ServeOptions,
@@ -54,11 +58,11 @@ export async function loadServeConfig(
 ): Promise<LoadedConfig> {
   const { loadConfig } = await import("../../directory/server/config/load.ts");
   const { markerOf } = await import("../../directory/storage/data-dir.ts");
-  const fileName = options["config"] ?? variableOf(context.env, "CADASTRE_CONFIG");
+  const fileName = options["config"]?.toString() ?? variableOf(context.env, "CADASTRE_CONFIG");
   const file = fileName === undefined ? undefined : await readConfig(fileName, context);
   const flags: Record<string, string | undefined> = {};
   for (const { flag } of SETTINGS) {
-    if (flag !== undefined) flags[flag] = options[camelCase(flag)];
+    if (flag !== undefined) flags[flag] = options[camelCase(flag)]?.toString();
   }
   const loaded = loadConfig({
     ...(file === undefined ? {} : { file }),
@@ -72,6 +76,11 @@ export async function loadServeConfig(
   const shown = loaded.error.slice(0, PROBLEMS_SHOWN).map(clipped);
   const more = loaded.error.length - shown.length;
   throw usageError(`${where}: ${shown.join("; ")}${more > 0 ? `; and ${more} more` : ""}`);
+}
+
+/** Refuses a server that would be open to the network without TLS and without the consent. */
+export async function checkConsent(loaded: LoadedConfig): Promise<LoadedConfig> {
+  return (await import("../flags/consent.ts")).checkServerConsent(loaded);
 }
 
 /** A server that has run before may be reached through a tunnel, so it only gets a warning. */

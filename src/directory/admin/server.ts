@@ -8,6 +8,7 @@ import {
   type ServerResponse,
   STATUS_CODES,
 } from "node:http";
+import { TLSSocket } from "node:tls";
 import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { Registry } from "prom-client";
@@ -31,8 +32,10 @@ export interface AdminServerOptions {
   readonly verdict?: () => Promise<VerdictMetrics | undefined>;
   /** Absent: plain HTTP, open to everybody. */
   readonly guard?: HttpGuard | undefined;
-  /** Without this list, the port answers to every host name. */
+  /** Further host names. Without this list, only requests without TLS have their name checked. */
   readonly allowedHosts?: readonly string[] | undefined;
+  /** The names in the process's configuration, which always pass. */
+  readonly ownHosts?: readonly string[] | undefined;
   /** The JSON API, by path. */
   readonly api?: ReadonlyMap<string, ApiHandler> | undefined;
   /** Told of what failed inside a request, for the log; the answer says nothing of it. */
@@ -86,6 +89,8 @@ export interface AdminServer {
 /** Nothing here takes a body; requests that carry one are refused early. */
 const BODY_BYTES_MAX = 1_024;
 const REQUEST_TIMEOUT_MS = 10_000;
+/** Load balancers and Prometheus ask under names of their own choice, and learn no keys here. */
+const UNDER_ANY_NAME: ReadonlySet<string> = new Set(["/livez", "/readyz", "/metrics"]);
 
 /** Resolves when it listens; rejects with a ListenError. */
 export function startAdminServer({ port, ...options }: AdminServerOptions): Promise<AdminServer> {
@@ -155,13 +160,14 @@ function roleOf(route: string): RouteRole | undefined {
   return Object.hasOwn(CONSOLE_ROUTES, route) ? "anyone" : ROUTE_ROLES[route];
 }
 
-function addHostCheck(app: FastifyInstance, { allowedHosts, listen }: SurfaceOptions): void {
-  if (allowedHosts === undefined) return;
-  const allowed = [...allowedHosts, listen.host];
-  app.addHook("onRequest", async ({ headers, routeOptions }, reply) => {
-    // A load balancer probes under a name of its own choice, and learns nothing of the map.
-    const isProbe = ROUTE_ROLES[routeOptions.url ?? ""] === "anyone";
-    if (isProbe || isHostAllowed(headers.host, allowed)) return undefined;
+function addHostCheck(app: FastifyInstance, options: SurfaceOptions): void {
+  const { allowedHosts, listen, ownHosts = [] } = options;
+  const allowed = [...(allowedHosts ?? []), ...ownHosts, listen.host];
+  app.addHook("onRequest", async ({ headers, routeOptions, socket }, reply) => {
+    // Over TLS, the browser has already compared the name with the certificate.
+    if (allowedHosts === undefined && socket instanceof TLSSocket) return undefined;
+    if (UNDER_ANY_NAME.has(routeOptions.url ?? "")) return undefined;
+    if (isHostAllowed(headers.host, allowed)) return undefined;
     const remedy = "add it to --allowed-hosts (http.allowedHosts), or use an IP address";
     return sendError(reply, "DENIED", `this host name is not allowed; ${remedy}`);
   });

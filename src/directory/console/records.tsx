@@ -162,6 +162,7 @@ export interface Status {
   readonly productVersion: string;
   readonly uptimeMs: string;
   readonly abstention?: { readonly reason: string };
+  readonly exposure?: string;
   readonly servers: readonly {
     readonly serverId: number;
     readonly grpcAddress: string;

@@ -50,6 +50,12 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
         )}
         {health !== undefined && hasFigures && <Figures cluster={cluster} health={health} />}
       </header>
+      {cluster.status?.exposure === "open" && (
+        <p class="exposure">
+          <span class="tag warning">open</span> This cluster runs with <code>--insecure</code>.
+          Anybody who reaches its ports can read or delete all data.
+        </p>
+      )}
       <ul id="problems" aria-label="Problems" hidden={!isOpen || problems.length === 0}>
         {isOpen && problems.map((problem) => <ProblemRow problem={problem} />)}
       </ul>

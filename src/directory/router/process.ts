@@ -34,6 +34,7 @@ export interface RouterOptions {
   /** host:port of health and metrics; undefined: none. */
   readonly http: string | undefined;
   readonly allowedHosts?: readonly string[];
+  readonly ownHosts?: readonly string[] | undefined;
   /** With an older copy it is not ready, and answers all the same. */
   readonly maxStalenessMs: number;
   readonly limits?: ClientLimits;
@@ -90,6 +91,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
         listen: splitAddress(http),
         setting: "--http",
         allowedHosts: options.allowedHosts,
+        ownHosts: options.ownHosts,
         guard: security && httpGuard(security),
         onError,
       });

@@ -73,6 +73,7 @@ export interface ServerHealth {
   readonly relay?: Relay | undefined;
   readonly vitals?: ServerVitals | undefined;
   readonly tls?: ClusterStatus["tls"];
+  readonly exposure?: ClusterStatus["exposure"];
 }
 
 export interface ClusterHealth {
@@ -354,6 +355,7 @@ function serverRows(
       relay,
       vitals: vitals.get(serverId),
       tls: status.tls,
+      exposure: status.exposure,
     });
   }
   const silent = {

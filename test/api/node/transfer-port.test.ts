@@ -4,6 +4,7 @@ import {
   certificateProblem,
   transferAddressesOf,
 } from "../../../src/library/node/moving/transfer-port.ts";
+import { checkTransferAddress } from "../../../src/library/replication/grpc/transfer-exposure.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Pki } from "../../tls/pki.ts";
 
@@ -34,4 +35,28 @@ test("a certificate that other movers would reject is reported", async () => {
   expect(await problemOf("node/a", ["localhost"])).toBeUndefined();
   expect(await problemOf("node/a", [])).toContain("lacks the key usage serverAuth");
   expect(await problemOf("node/b", ["localhost"])).toContain("issue one for node/a");
+});
+
+test.each([
+  [undefined, "loopback", false],
+  ["accept", "loopback", false],
+  ["prefer", "loopback", false],
+  ["require", "loopback", true],
+  [undefined, "open", true],
+  [undefined, undefined, true],
+] as const)(
+  "with the mode %s, servers that state %s let the port open: %s",
+  async (mode, exposure, opens) => {
+    const tls = mode && { ca: "ca", cert: "cert", key: "key", mode };
+    const outcome = await checkTransferAddress("[::]:9", tls, async () => ({ exposure })).catch(
+      String,
+    );
+    expect(outcome).toMatch(opens ? /^\[::\]:9$/ : /^TypeError: the transfer address \[::\]:9 /);
+  },
+);
+
+test("only a port on loopback opens while no server answers", async () => {
+  const silent = (): Promise<never> => Promise.reject(new Error("no server answers"));
+  expect(await checkTransferAddress("127.0.0.2:0", undefined, silent)).toBe("127.0.0.2:0");
+  await expect(checkTransferAddress("0.0.0.0:0", undefined, silent)).rejects.toThrow("no server");
 });

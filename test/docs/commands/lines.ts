@@ -24,7 +24,7 @@ const CADASTRE = /(?:^|\| )(?:npx )?cadastre ([^|>]*)/;
 const NEEDS_PROCESS = /^(dev|serve|router|demo|node run|backup (save|verify|restore)|data|certs)\b/;
 const REPLACES_SERVERS = /^cluster (recover|rebuild)\b/;
 /** Any verb needs a real server for TLS, to listen, or to go through a router. */
-const NEEDS_SOCKET = /--tls|--listen|:77\d\d\b/;
+const NEEDS_SOCKET = /--tls|--credentials|--listen|:77\d\d\b/;
 
 /** Every distinct command line of the pages in docs/. */
 export function documentedLines(runner: Line["runner"]): Line[] {

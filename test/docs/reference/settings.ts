@@ -25,7 +25,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "auth.audience": "`cadastre`",
   "auth.revoked": "none",
   "auth.subjects": "none",
-  "http.allowedHosts": "any",
+  "http.allowedHosts": "[its own names](security.md#host-names)",
   "server.id": "required",
   "server.dataDir": "required",
   "listen.grpc": "from `cluster.servers`",

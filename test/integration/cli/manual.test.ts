@@ -59,7 +59,10 @@ const BEFORE: readonly (readonly [RegExp, ...string[]])[] = [
 afterEach(cleanUp);
 
 // The tour takes minutes, and test/integration/demo/tour.test.ts runs it.
-const lines = documentedLines("process").filter(({ text }) => text !== "demo tour");
+// test/integration/security/three-machines.test.ts runs the lines that need a copied credential.
+const lines = documentedLines("process").filter(
+  ({ text }) => text !== "demo tour" && !/--credentials [\w-]+\.creds/.test(text),
+);
 
 /** Lines that need the same commands before them share a folder, unless they would spoil it. */
 const groups = new Map<string, Line[]>();

@@ -46,6 +46,10 @@ test("only nodes of the same cluster exchange frames, and each knows the other",
   }
   expect(callers).toEqual(["a"]);
   await expect(open(await filesOf(ours, "o", "operator"))).rejects.toThrow("the role node");
+  // A mode has no effect without a certificate, so a node with only a token gets no plain port.
+  await expect(
+    open(new TlsFiles({ ca: pathsOf(ours, "ca").cert, mode: "accept" })),
+  ).rejects.toThrow("the role node");
 });
 
 test("nothing is sent to a revoked node, on an open connection or on a new one", async () => {

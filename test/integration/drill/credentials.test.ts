@@ -1,5 +1,5 @@
 // The drill for the settings of credentials, in the order of docs/reference/configuration.md.
-import { renameSync } from "node:fs";
+import { readFileSync, renameSync } from "node:fs";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { expect, test } from "vitest";
 import { Drill, LONG } from "./drill.ts";
@@ -46,6 +46,16 @@ test("tokens are turned on, their issuer and audience change, and files move", L
   });
   await drill.change("require the new issuer and audience", () =>
     servers.set({ "auth.issuer": "new", "auth.audience": "next" }),
+  );
+  await drill.change("join the three files into one", () =>
+    servers.restartEach(({ id, machine, settings }) => {
+      const parts = [`server-${id}`, `server-${id}-key`, "ca"].map((name) =>
+        readFileSync(site.translate(machine, `/etc/pki/${name}.pem`), "utf8"),
+      );
+      site.write(machine, "/etc/pki/own.creds", parts.join(""));
+      const apart = { "tls.ca": undefined, "tls.cert": undefined, "tls.key": undefined };
+      Object.assign(settings, apart, { credentials: "/etc/pki/own.creds" });
+    }),
   );
 
   for (const [iss, aud, said] of [

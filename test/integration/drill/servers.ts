@@ -133,7 +133,9 @@ export class Servers {
   async start(server: Server): Promise<Running> {
     await this.writeConfig(server);
     const { binary, env, machine } = server;
-    return (server.process = this.#site.cadastre(machine, manualCommand("serve"), env, binary));
+    // The file has the TLS settings, because drills begin without TLS or with an older release.
+    const line = manualCommand("serve").replace(/ --credentials \S+/, "");
+    return (server.process = this.#site.cadastre(machine, line, env, binary));
   }
 
   async stop({ id, process }: Server): Promise<void> {

@@ -6,6 +6,7 @@ const MIB = 1_048_576;
 /** Each gets the first value in one rolling restart, the second in the next, then its default. */
 export const ROLLED: Readonly<Record<string, readonly [unknown, unknown]>> = {
   "http.allowedHosts": [["cadastre.example"], ["*.example"]],
+  insecure: [true, false],
   "log.level": ["debug", "warn"],
   "log.format": ["pretty", "json"],
   // At first, a changed server's heartbeats are further apart than the others' election timeouts.
@@ -36,8 +37,8 @@ export const WITH_OWN_STEPS: Readonly<Record<string, string>> = {
   "members.test.ts": "cluster.servers cluster.join cluster.id",
   "settings.test.ts": `server.dataDir listen.grpc listen.peer listen.http shards shardReplicas
     splitAboveRanges`,
-  "credentials.test.ts": `tls.ca tls.cert tls.key auth.keySet auth.issuer auth.audience auth.revoked
-    auth.subjects`,
+  "credentials.test.ts": `credentials tls.ca tls.cert tls.key auth.keySet auth.issuer auth.audience
+    auth.revoked auth.subjects`,
   "tls.test.ts": "tls.mode",
   "upgrade.test.ts": "maxClusterVersion",
   "mistakes.test.ts": "server.id cluster.name",

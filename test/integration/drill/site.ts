@@ -71,7 +71,9 @@ export class Site {
   }
 
   async createCa(ca: string): Promise<void> {
-    await outputOf(this.cadastre(DESK, manualCommand("certs init", { certs: ca })));
+    // The drill issues each certificate when its machine needs it.
+    const line = manualCommand("certs init", { certs: ca }).replace(/ --servers .*/, "");
+    await outputOf(this.cadastre(DESK, line));
   }
 
   trust(machine: number, ...cas: string[]): void {
@@ -94,7 +96,7 @@ export class Site {
   async issue(machine: number, ca: string): Promise<void> {
     const [name, role] = there(this.certified.get(machine));
     const dir = path.join(this.#folder, ca);
-    const line = manualCommand("certs issue n1", { n1: name, node: role, certs: dir });
+    const line = manualCommand("certs issue n4", { n4: name, node: role, certs: dir });
     const host = /peer|node|router/.test(role) ? ` --host ${this.#network}${machine}` : "";
     await new InProcessVerbs([]).must(`${line} --yes${host}`);
     for (const file of [`${name}.pem`, `${name}-key.pem`]) {

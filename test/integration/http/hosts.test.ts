@@ -21,25 +21,38 @@ function statusOf(url: string, host: string): Promise<number | undefined> {
 }
 
 test.each([
-  { flags: [], named: 403, atRouter: 200 },
-  { flags: ["--allowed-hosts", "*.b.test,a.test"], named: 200, atRouter: 403 },
-])("dev and a router with the flags $flags", async ({ flags, named, atRouter }) => {
+  { flags: [], named: 403 },
+  { flags: ["--allowed-hosts", "*.b.test,a.test"], named: 200 },
+])("dev and a router with the flags $flags", async ({ flags, named }) => {
   const folder = freshFolder();
   const place = ["--data-dir", folder, "--base-port", String(await freeClusterPort())];
   await start(BINARY, ["dev", "--servers", "1", ...place, ...flags]).says("Ctrl-C stops");
   const { grpc, http } = there(readClusterFile(folder)?.servers[0]);
-  for (const route of ["/", "/metrics", "/v1/status", "/v1/directory/listNodes"]) {
+  for (const route of ["/", "/v1/status", "/v1/directory/listNodes"]) {
     const hosts = ["localhost:1", "a.test", "other.test"];
     const statuses = await Promise.all(hosts.map((host) => statusOf(http + route, host)));
     expect(statuses, route).toEqual([200, named, 403]);
   }
-  expect(await statusOf(`${http}/livez`, "other.test")).toBe(200);
 
   const [listen, router] = await freeAddresses(2);
   const line = `router --listen ${listen} --http ${router}`;
   await new Verbs(BINARY, [grpc]).spawn(line, ...flags).says("relaying");
-  expect(await statusOf(`${router}/metrics`, "a.test")).toBe(200);
-  expect(await statusOf(`${router}/metrics`, "other.test")).toBe(atRouter);
+  expect(await statusOf(`${router}/v1/status`, "a.test")).toBe(named);
+  expect(await statusOf(`${router}/v1/status`, "other.test")).toBe(403);
+  for (const url of [http, router].flatMap((port) => [`${port}/livez`, `${port}/metrics`])) {
+    expect(await statusOf(url, "other.test"), url).toBe(200);
+  }
+});
+
+test("a server without a list answers to the names of its configuration, and to no other", async () => {
+  const [grpc, peer, http] = await freeAddresses(3);
+  const servers = [{ id: 1, grpc: "grpc.test:1", peer, http: "http.test:3" }];
+  const env = { CADASTRE_CLUSTER_SERVERS: JSON.stringify(servers) };
+  const words = `serve --id 1 --grpc ${grpc} --http ${http} --data-dir`.split(" ");
+  await start(BINARY, [...words, freshFolder()], { env }).says("serverStarted");
+  const hosts = ["grpc.test", "http.test:80", "other.test"];
+  const statuses = await Promise.all(hosts.map((host) => statusOf(`${http}/`, host)));
+  expect(statuses).toEqual([200, 200, 403]);
 });
 
 test("a demo node on loopback answers to no other name", async () => {

@@ -90,7 +90,8 @@ test("probes and metrics have their own port, and callers cannot reach the hooks
   expect(await status(dial(listen), "/hooks")).toBe(403);
   expect(service.heard).toEqual(["reset", "acquired", "/t/k", "/metrics"]);
   expect(await status(dial(http), "/readyz")).toBe(200);
-  expect(await get(dial(http), "/v1/status")).toContain(`"range":"${service.hooks[1]?.range}"`);
+  const report = await (await fetch(`http://${http}/v1/status`)).text();
+  expect(report).toContain(`"range":"${service.hooks[1]?.range}"`);
   expect((await get(dial(http), "/metrics")).split("\n")).toEqual(
     expect.arrayContaining([
       'cadastre_proxy_requests_total{route="local"} 1',
@@ -117,16 +118,21 @@ test("/v1/owner applies the key rule to the rest of its URL, and calls no servic
   expect(service.heard).toEqual(["reset", "acquired", "/t/k"]);
 });
 
-test("/v1/owner checks the host name, and is unavailable without a map", async () => {
+test("--http checks the host name, except for /v1/owner, which is unavailable without a map", async () => {
   const [listen, http, stop] = [await freeAddress(), await freeAddress(), new AbortController()];
   const limits = { maxConnections: 9, headerTimeoutMs: 60_000, keepAliveMs: 60_000, drainMs: 20 };
   const options = { ...limits, listen, http, keyspace: "t", logger: console, signal: stop.signal };
   const start = async (): Promise<undefined> => {
-    expect(await status(dial(http), "/v1/owner/t/k")).toBe(403);
-    expect((await fetch(`http://${http}/v1/owner/t/k`)).status).toBe(503);
+    expect(await status(dial(http), "/v1/status")).toBe(403);
+    expect((await fetch(`http://${http}/v1/status`)).status).toBe(200);
+    expect(await status(dial(http), "/v1/owner/t/k")).toBe(503);
   };
-  expect.assertions(2);
-  await runFront({ ...options, allowedHosts: ["b"] }, { start });
+  expect.assertions(4);
+  await runFront(options, { start });
+  const named = async (): Promise<undefined> => {
+    expect(await status(dial(http), "/v1/status")).toBe(200);
+  };
+  await runFront({ ...options, advertise: "a:1" }, { start: named });
 });
 
 test("--http localhost listens at each address of that name", async () => {

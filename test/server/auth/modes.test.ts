@@ -2,6 +2,8 @@
 // answer with the caller's identity.
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
+import { readFileSync } from "node:fs";
+import { get as getOverTls } from "node:https";
 import { createConnection } from "node:net";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { failed } from "../../../src/common/base/result.ts";
@@ -63,7 +65,6 @@ async function serve(stage: Stage, files = own, connectionsMax = 100) {
   const http = await serveSurface(SURFACE, {
     listen: { host: "127.0.0.1", port: 0 },
     setting: "",
-    allowedHosts: [],
     guard: security && httpGuard(security),
     onError: () => {},
   });
@@ -127,6 +128,17 @@ describe.each(["accept", "prefer"] as const)("a server at %s", (mode) => {
     expect(await withToken(pki.token({ cadastre_keyspaces: ["kv"] }))).toBe(403);
     expect(await withToken(pki.token())).toBe(200);
     expect(log()).toContain("tokenWithoutTls");
+  });
+
+  test("leaves the host name of a TLS request to the certificate", async () => {
+    const { http } = await serve(mode);
+    const [ca, cert, key] = [admin.ca, admin.cert, admin.key].map((file) =>
+      readFileSync(file ?? ""),
+    );
+    const options = { ca, cert, key, servername: "localhost", headers: { host: "other.test" } };
+    const request = getOverTls(`https://${http}/v1/status`, { ...options, agent: false });
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    expect(response.resume().statusCode).toBe(200);
   });
 
   test("counts and audits plain callers", async () => {

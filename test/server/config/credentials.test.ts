@@ -16,7 +16,9 @@ test.each([
   ["", { ...WHOLE, ...CA }, { credentials: "/flag" }, "/flag", "/flag"],
 ])("a server with %j, %j and %j trusts %s and presents %s", (more, env, flags, ca, cert) => {
   const loaded = loadConfig({ file: { name: "f", text: SERVER + more }, env, flags });
-  expect(loaded).toMatchObject({ value: { config: { security: { tls: { ca, cert, key: cert } } } } });
+  expect(loaded).toMatchObject({
+    value: { config: { security: { tls: { ca, cert, key: cert } } } },
+  });
 });
 
 test.each([

@@ -64,6 +64,8 @@ test("a file with the servers is enough; the rest is defaults", () => {
     shards: 1,
     shardReplicas: 0,
     splitAboveRanges: 1_000_000,
+    http: { ownHosts: ["127.0.0.1", "b", "c"] },
+    insecure: false,
     limits: {},
     backup: { everyMs: 3_600_000, keep: 24 },
     integrity: { checkEveryMs: 600_000 },
@@ -215,13 +217,6 @@ test("text that is not YAML is refused with its line", () => {
   expect(problemsOf({ text: "server: {id: 1\nlog: x: y" })[0]).toMatch(/^c\.yaml:\d+: /);
   expect(problemsOf({ text: "- 1\n" })).toEqual(["c.yaml: must hold keys and values, not a list"]);
   expect(problemsOf({ text: "a: 1\na: 2\n" })[0]).toMatch(/^c\.yaml:2: .*unique/);
-});
-
-test("listening beyond the loopback addresses without TLS is warned of", () => {
-  const loaded = load({ text: THREE, flags: { grpc: "0.0.0.0:7400", http: "[::1]:7402" } });
-  expect(loaded.ok && loaded.value.warnings).toEqual([
-    "listen.grpc: open to the network without TLS; keep it on a network that you trust",
-  ]);
 });
 
 test.each(["0.0.0.0", "[::]"])("a listed %s, which others cannot dial, is reported", (host) => {

@@ -78,6 +78,7 @@ export function ownStatus(name: fc.Arbitrary<string>, text: fc.Arbitrary<string>
   return {
     abstention: fc.option(fc.record({ reason: name, details: text }), { nil: undefined }),
     tls: fc.record({ mode: name, plainConnections, certificateProblem: text }),
+    exposure: fc.constantFrom("loopback", "open"),
     disk: fc.record({ freeBytes: fc.nat(), reserveBytes: fc.nat() }),
   };
 }

@@ -18,7 +18,8 @@ import { resume, showWaits } from "./waits.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import { addExamples } from "../../messages/help.ts";
 import type { VerbWorld } from "../../verb-world.ts";
-import { addConfigOptions, loadServeConfig, type ServeOptions } from "../serve.ts";
+import type { ServerConfig } from "../../../directory/server/config/schema.ts";
+import { addConfigOptions, checkConsent, loadServeConfig, type ServeOptions } from "../serve.ts";
 
 export function backupCommand(world: VerbWorld): CommandModule {
   return {
@@ -74,7 +75,7 @@ function registerRestore(backup: Command, context: CliContext): void {
     )
     .argument("<file>", "backup file, or - for standard input");
   addConfigOptions(addRestoreOptions(command)).action(async (file: string, flags: RestoreFlags) => {
-    const { config } = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
+    const config = await serverConfigOf(command, context);
     const { restore } = await import("./offline.ts");
     await explained(() => restore(context, file, config, flags));
   });
@@ -136,7 +137,7 @@ export function registerRebuild(cluster: Command, context: CliContext): void {
         "and with the configuration of `serve`.",
     );
   addConfigOptions(addRebuildOptions(command)).action(async (flags: RestoreFlags) => {
-    const { config } = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
+    const config = await serverConfigOf(command, context);
     const { rebuild } = await import("./offline.ts");
     await explained(() => rebuild(context, config, flags));
   });
@@ -146,4 +147,11 @@ export function registerRebuild(cluster: Command, context: CliContext): void {
       does: "then start the server",
     },
   ]);
+}
+
+/** A configuration that `serve` would refuse is refused before the data directory is written. */
+async function serverConfigOf(command: Command, context: CliContext): Promise<ServerConfig> {
+  const loaded = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
+  await checkConsent(loaded);
+  return loaded.config;
 }

@@ -3,7 +3,13 @@
 import { isIP } from "node:net";
 import path from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type Identity, identityToUri, type Role, ROLES, toIdentity } from "../../../common/tls/identity.ts";
+import {
+  type Identity,
+  identityToUri,
+  type Role,
+  ROLES,
+  toIdentity,
+} from "../../../common/tls/identity.ts";
 import { parseDurationMs } from "../../flags/arguments.ts";
 import type { Issued, IssueOptions } from "./folder.ts";
 import type { CliContext, CommandModule, JsonValue } from "../../context.ts";
@@ -38,7 +44,9 @@ export const certsCommand: CommandModule = {
     const certs = program.command("certs").description("Create the credentials of a cluster.");
     const init = certs
       .command("init")
-      .description("Create an authority, and credentials for an admin, a reader, servers and nodes.")
+      .description(
+        "Create an authority, and credentials for an admin, a reader, servers and nodes.",
+      )
       .requiredOption("--dir <dir>", "folder for the PEM files")
       .option("--servers <hosts>", "the DNS name or IP address of server 1, 2 and so on", addWords)
       .option("--nodes <ids>", "ids of storage nodes", addWords)
@@ -81,7 +89,10 @@ export const certsCommand: CommandModule = {
   },
 };
 
-async function runInit({ dir, nodes = [], servers = [] }: InitFlags, context: CliContext): Promise<void> {
+async function runInit(
+  { dir, nodes = [], servers = [] }: InitFlags,
+  context: CliContext,
+): Promise<void> {
   const { initFolder, LOOPBACK_HOSTS, pathsOf } = await import("./folder.ts");
   checkHosts(servers, "peer", "--servers");
   const wanted: readonly IssueOptions[] = [
@@ -93,7 +104,9 @@ async function runInit({ dir, nodes = [], servers = [] }: InitFlags, context: Cl
     ...nodes.map((name) => ({ name, identity: identityOf("node", name), hosts: LOOPBACK_HOSTS })),
   ];
   // Some file systems ignore letter case.
-  const names = ["admin", "reader", ...wanted.map(({ name }) => name)].map((one) => one.toLowerCase());
+  const names = ["admin", "reader", ...wanted.map(({ name }) => name)].map((one) =>
+    one.toLowerCase(),
+  );
   const bad = names.find((name, at) => !isFileName(name) || names.indexOf(name) < at);
   if (bad !== undefined) {
     throw usageError(

@@ -86,7 +86,10 @@ export async function issueInto(folder: string, options: IssueOptions): Promise<
   return { ...paths, identity, hosts, expires: validity.notAfter };
 }
 
-function issuedPathsOf(folder: string, name: string): Record<keyof PairPaths | "credentials", string> {
+function issuedPathsOf(
+  folder: string,
+  name: string,
+): Record<keyof PairPaths | "credentials", string> {
   return { ...pathsOf(folder, name), credentials: path.join(folder, `${name}.creds`) };
 }
 

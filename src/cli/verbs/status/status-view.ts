@@ -31,7 +31,7 @@ import { feasiblePart } from "../../../directory/verdict/feasible-remedies.ts";
 import { isFounding } from "../../../directory/verdict/no-members.ts";
 import { allKeyspacesLines, idsForAllKeyspaces } from "./all-keyspaces.ts";
 import { headline } from "./headline.ts";
-import { tlsJson, tlsWarnings } from "./tls-warnings.ts";
+import { openServers, tlsJson, tlsWarnings } from "./tls-warnings.ts";
 
 /** What the directory holds, or why that is not known. */
 export type ContentsView =
@@ -115,6 +115,7 @@ export function statusJson(
     verdictKnown: health.groups.length > 0,
     cause: unknownCause(health)?.summary ?? leadingCause(health.problems) ?? null,
     problems: health.problems.map(problemJson),
+    open: openServers(health.servers).length > 0,
     tlsWarnings: tlsWarnings(health.servers),
     canLose: health.canLose,
     clusterName: cluster?.clusterName ?? null,

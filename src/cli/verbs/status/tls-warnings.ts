@@ -1,9 +1,22 @@
-// The warnings of `cadastre status` while TLS is being turned on or off. They are no problems of
-// the verdict, because a planned change must raise no alert.
+// The warnings of `cadastre status` for an open cluster, and while TLS is being turned on or off.
+// They are no problems of the verdict, because what an operator has chosen must raise no alert.
 import type { ServerHealth } from "../../../directory/verdict/cluster-health.ts";
 import type { JsonValue } from "../../context.ts";
 
+export function openServers(servers: readonly ServerHealth[]): readonly ServerHealth[] {
+  return servers.filter(({ exposure }) => exposure === "open");
+}
+
 export function tlsWarnings(servers: readonly ServerHealth[]): string[] {
+  const ids = openServers(servers).map(({ serverId }) => serverId);
+  const which = ids.length === 1 ? `server ${ids[0]} has` : `servers ${ids.join(", ")} have`;
+  const open =
+    `the cluster is open: ${which} --insecure, so anybody who reaches a port can read or delete ` +
+    "all data; see docs/operate/secure.md";
+  return [...(ids.length === 0 ? [] : [open]), ...modeWarnings(servers)];
+}
+
+function modeWarnings(servers: readonly ServerHealth[]): string[] {
   const warnings = servers.flatMap(({ serverId, tls }) => {
     if (tls === undefined || tls.mode === "require") return [];
     const open = tls.plainConnections.map((one) => `${one.port} ${one.open}`).join(", ");

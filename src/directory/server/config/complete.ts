@@ -72,7 +72,8 @@ export function completeConfig(
     shardReplicas: merged.shardReplicas,
     splitAboveRanges: merged.splitAboveRanges,
     ...(merged.maxClusterVersion && { maxClusterVersion: merged.maxClusterVersion }),
-    ...httpOf(merged, [http, own?.http ?? http]),
+    http: { ...merged.http, ownHosts: hostsIn([addresses, ...servers]) },
+    insecure: merged.insecure,
     limits: merged.limits,
     nodes: merged.nodes,
     backup: merged.backup,
@@ -83,7 +84,7 @@ export function completeConfig(
     return ok({ config: { ...config, security: security.value }, warnings: wildcards });
   }
   const unused = merged.tls.mode === undefined ? [] : [MODE_UNUSED];
-  return ok({ config, warnings: [...wildcards, ...unused, ...openListenWarnings(addresses)] });
+  return ok({ config, warnings: [...wildcards, ...unused] });
 }
 
 /** What is not said follows from the own entry of the list. */
@@ -98,11 +99,8 @@ function listenOf(
   };
 }
 
-/** A server answers to the names in its own addresses, which `status` and the console show. */
-function httpOf({ http }: MergedConfig, addresses: readonly string[]): Pick<ServerConfig, "http"> {
-  if (http.allowedHosts === undefined) return {};
-  const own = addresses.map((address) => splitAddress(address).host);
-  return { http: { allowedHosts: [...new Set([...http.allowedHosts, ...own])] } };
+function hostsIn(servers: readonly ServerAddresses[]): readonly string[] {
+  return [...new Set(servers.flatMap((one) => KINDS.map((kind) => splitAddress(one[kind]).host)))];
 }
 
 /** These rules hold only for an empty data directory. A store knows its cluster and the members. */
@@ -225,13 +223,6 @@ export function derivedClusterId(
   const hash = createHash("sha256").update(`cadastre cluster\0${name}\0`);
   for (const { id, peer } of servers) hash.update(`${id}\0${peer}\0`);
   return hash.digest("hex").slice(0, 32);
-}
-
-function openListenWarnings(listen: ServerAddresses): readonly string[] {
-  const open = KINDS.filter((kind) => !isLoopback(splitAddress(listen[kind]).host));
-  if (open.length === 0) return [];
-  const which = open.map((kind) => `listen.${kind}`).join(", ");
-  return [`${which}: open to the network without TLS; keep it on a network that you trust`];
 }
 
 export function isLoopback(host: string): boolean {

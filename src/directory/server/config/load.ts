@@ -13,6 +13,7 @@ import {
   configSchema,
   httpSchema,
   type HttpSettings,
+  insecureSchema,
   knownKeysAt,
   limitsSchema,
   type MergedConfig,
@@ -79,6 +80,15 @@ export function loadHttp(
   return loadSection("http", httpSchema, { env, flags: { "allowed-hosts": allowedHosts } });
 }
 
+/** A router's consent, from its flag or the environment. */
+export function loadInsecure(
+  env: ConfigSources["env"],
+  isFlagGiven: boolean,
+): Result<boolean, readonly string[]> {
+  const flags = { insecure: isFlagGiven ? "true" : undefined };
+  return loadSection("insecure", insecureSchema, { env, flags }, false);
+}
+
 /** A router's `tls` and `auth` sections, from its flags and the environment. */
 export function loadSecurity(
   sources: ConfigSources,
@@ -93,8 +103,9 @@ function loadSection<Section>(
   name: string,
   schema: z.ZodType<Section>,
   sources: ConfigSources,
+  unset: unknown = {},
 ): Result<Section, readonly string[]> {
-  const tree: Tree = { [name]: {} };
+  const tree: Tree = { [name]: unset };
   const origins = applySettings(tree, sources);
   tree[name] = mapTexts(tree[name], [name], respell);
   const parsed = schema.safeParse(tree[name]);

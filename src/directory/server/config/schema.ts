@@ -40,6 +40,7 @@ export interface MergedConfig {
   readonly nodes: NodeSettings;
   readonly backup: BackupSettings;
   readonly integrity: IntegritySettings;
+  readonly insecure: boolean;
   readonly credentials?: string;
   readonly tls: TlsSection;
   readonly auth: AuthSection;
@@ -47,7 +48,7 @@ export interface MergedConfig {
 }
 
 export interface HttpSettings {
-  /** Without this list, the HTTP port answers to every host name. */
+  /** Further host names. Without this list, only requests without TLS have their name checked. */
   readonly allowedHosts?: readonly string[];
 }
 
@@ -138,13 +139,18 @@ export interface ServerConfig {
   readonly shardReplicas?: number;
   /** The cluster version does not rise above it while this server is a member. */
   readonly maxClusterVersion?: number;
-  readonly http?: HttpSettings;
+  /** `ownHosts` are the names in this configuration, which `status` and the console show. */
+  readonly http?: HttpSettings & { readonly ownHosts?: readonly string[] };
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
   readonly backup?: BackupSettings;
   readonly integrity?: IntegritySettings;
   /** Absent: no TLS, and every caller may do everything. */
   readonly security?: SecuritySettings;
+  /** The consent to listen beyond loopback while callers without TLS are admitted. */
+  readonly insecure?: boolean;
+  /** What the server states in its status. It is set once the addresses have been resolved. */
+  readonly exposure?: "loopback" | "open";
 }
 
 const KIB = 1_024;
@@ -180,6 +186,7 @@ export const CONFIG_DEFAULTS = {
   nodes: {},
   backup: { everyMs: 3_600_000, keep: 24 },
   integrity: { checkEveryMs: 600_000 },
+  insecure: false,
   tls: {},
   auth: {},
   http: {},
@@ -225,6 +232,8 @@ const hostSchema = z
 export const httpSchema: z.ZodType<HttpSettings> = z.strictObject({
   allowedHosts: z.array(hostSchema).max(256).exactOptional(),
 });
+
+export const insecureSchema: z.ZodType<boolean> = z.boolean("must be true or false");
 
 const schema = z.strictObject({
   server: z.strictObject({ id: serverIdSchema, dataDir: z.string().min(1) }),
@@ -277,6 +286,7 @@ const schema = z.strictObject({
   // A higher number would hold nothing, and its author would find out only when rolling back.
   maxClusterVersion: z.int().min(FIRST_VERSION).max(SUPPORTED_VERSION).exactOptional(),
   limits: limitsSchema,
+  insecure: insecureSchema,
   credentials: z.string().min(1).exactOptional(),
   tls: tlsSchema,
   auth: authSchema,

@@ -8,7 +8,7 @@ export interface Setting {
   readonly variable: string;
   /** Flag of `cadastre serve` without the dashes, for the settings that have one. */
   readonly flag?: string;
-  readonly kind: "text" | "number" | "yaml";
+  readonly kind: "text" | "number" | "yaml" | "switch";
   readonly help: string;
 }
 
@@ -27,17 +27,23 @@ export const SETTINGS: readonly Setting[] = [
   setting("cluster.id", "text", "id of the cluster, 32 hex digits", "cluster-id"),
   setting("cluster.servers", "yaml", "all servers, as a YAML or JSON list"),
   setting("cluster.join", "yaml", "true: join an existing cluster as a new server"),
-  setting("credentials", "text", "one file in place of tls.ca, tls.cert and tls.key", "credentials"),
+  setting(
+    "credentials",
+    "text",
+    "one file in place of tls.ca, tls.cert and tls.key",
+    "credentials",
+  ),
   setting("tls.ca", "text", "PEM file of the certificate authorities to trust", "tls-ca"),
   setting("tls.cert", "text", "PEM file of this server's certificate", "tls-cert"),
   setting("tls.key", "text", "PEM file of the certificate's key", "tls-key"),
   setting("tls.mode", "text", "accept or prefer: also serve callers without TLS", "tls-mode"),
+  setting("insecure", "switch", "listen beyond loopback without requiring TLS", "insecure"),
   setting("auth.keySet", "text", "JSON Web Key Set file; enables bearer tokens"),
   setting("auth.issuer", "text", "the `iss` that tokens must have"),
   setting("auth.audience", "text", "the `aud` that tokens must have"),
   setting("auth.revoked", "text", "file of revoked identities, certificates and tokens"),
   setting("auth.subjects", "yaml", "rules that give roles to the subjects of tokens, as a list"),
-  setting("http.allowedHosts", "yaml", "host names that the HTTP port answers to", "allowed-hosts"),
+  setting("http.allowedHosts", "yaml", "further host names for the HTTP port", "allowed-hosts"),
   setting("log.level", "text", "debug, info, warn or error", "log-level"),
   setting("log.format", "text", "pretty or json", "log"),
   setting("raft.tickMs", "number", "length of a tick in ms"),

@@ -9,9 +9,11 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ["true", true],
   ["yes", true],
   ["on", true],
+  ["1", true],
   ["false", false],
   ["no", false],
   ["off", false],
+  ["0", false],
 ]);
 
 /** The value that a text stands for at this path of the configuration. */

@@ -44,6 +44,7 @@ export interface ClusterFacts {
   readonly abstention: () => api.Abstention | undefined;
   readonly storeUuid: string;
   readonly tls?: (() => api.ClusterStatus["tls"]) | undefined;
+  readonly exposure?: api.ClusterStatus["exposure"];
   /** The space under this server's data directory, as it was last measured. */
   readonly disk?: (() => api.ClusterStatus["disk"]) | undefined;
   /** How near this process is to its limits. */

@@ -386,7 +386,7 @@ class ServerProcess implements RunningServer {
       port: serving.admin,
       verdict: () => readVerdict(serving.services),
       guard: auth?.guard,
-      allowedHosts: this.#config.http?.allowedHosts,
+      ...this.#config.http,
       api: jsonApi({ services: serving.services, auth, ...reports }),
       onError: (error) => this.#logger.error("adminRequestFailed", { error }),
     });

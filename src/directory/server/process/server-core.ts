@@ -279,6 +279,7 @@ export function clusterFactsOf(
     clusterName: cluster.name,
     productVersion: options.productVersion,
     tls: options.tls,
+    exposure: config.exposure,
     disk: options.disk,
     usage: options.usage,
     nodeCertificates: options.nodeCertificates,

@@ -68,7 +68,7 @@ export async function attachMover(
   const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
-  const { advertised, bound } = transferAddressesOf(options);
+  const { advertised, bound } = await checkedAddresses(host, options);
   const { opened, resumeCleanStop, steps } = await openOwnStore(store, options, parts);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
@@ -129,6 +129,14 @@ export async function attachMover(
       if (isClean) await mover?.positions?.stop();
     },
   };
+}
+
+async function checkedAddresses(
+  { checkTransferAddress }: Host,
+  options: JoinOptions,
+): Promise<Record<"bound" | "advertised", string>> {
+  const { advertised, bound } = transferAddressesOf(options);
+  return { advertised, bound: (await checkTransferAddress?.(bound, options)) ?? bound };
 }
 
 interface OwnStore {

@@ -112,7 +112,7 @@ export async function openTransfer(
   await once(listener.listen(port, host.replace(/^\[(.*)\]$/, "$1")), "listening").catch(
     (error: Error) => {
       shutDown();
-      error.message += "; give the mover a free transferAddress, such as 0.0.0.0:0";
+      error.message += "; give the mover a free transferAddress of this machine, or port 0";
       throw error;
     },
   );

@@ -54,6 +54,8 @@ export interface ClusterStatus {
   readonly usage?: readonly ResourceUsage[] | undefined;
   /** Set while the answering server is behind with renewals: the longest that one has waited. */
   readonly renewalWaitMs?: number | undefined;
+  /** `loopback` or `open`, as the proto file explains. Absent if the server states neither. */
+  readonly exposure?: string | undefined;
 }
 
 /** The proto file lists the resources. */
@@ -257,6 +259,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       disk: optional(message<DiskSpace>({ freeBytes: uint64(), reserveBytes: uint64() })),
       usage: optional(list(resourceUsage)),
       renewalWaitMs: optional(uint64()),
+      exposure: optional(text({ max: NAME_CHARS_MAX })),
     }),
   },
 );

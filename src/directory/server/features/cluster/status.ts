@@ -108,6 +108,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
     tls: facts.tls?.(),
+    exposure: facts.exposure,
     disk: facts.disk?.(),
     usage: facts.usage?.(),
     clusterVersion: groups.rootState.version,
@@ -142,6 +143,7 @@ export function abstainingStatus(
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
     tls: facts.tls?.(),
+    exposure: facts.exposure,
     supportedVersion: SUPPORTED_VERSION,
   };
 }
