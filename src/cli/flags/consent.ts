@@ -1,5 +1,5 @@
 // A server or router that admits callers without TLS listens beyond loopback only with the
-// operator's consent, --insecure (decision 0138). The checks run before anything is written or bound.
+// operator's consent, --insecure (decision 0138). Nothing is written or bound before the check.
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { loopbackBinding, type Resolve } from "../../common/tls/loopback.ts";
 import { acceptsPlain } from "../../common/tls/mode.ts";

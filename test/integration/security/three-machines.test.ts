@@ -1,5 +1,5 @@
-// Servers that listen on a real network: with TLS by the commands, files and programs of the guides,
-// and without TLS by the operator's consent.
+// Servers that listen on a real network: with TLS by the commands, files and programs of the
+// guides, and without TLS by the operator's consent.
 import { copyFileSync, existsSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
@@ -77,7 +77,8 @@ test(
     expect(status).toMatch(/^healthy/);
     expect(status).not.toContain("warning");
     expect((await desk.run(BINARY, "keyspace list --endpoints 10.0.0.1:7400").ended).code).toBe(6);
-    const stranger = `const request = (await import("node:https")).get("https://10.0.0.4:8443", { rejectUnauthorized: false });
+    const stranger = `import https from "node:https";
+const request = https.get("https://10.0.0.4:8443", { rejectUnauthorized: false });
 request.on("response", () => console.log("served")).on("error", ({ code }) => console.log(code));`;
     expect(await outputOf(runProgram(desk, "stranger.mjs", stranger))).toMatch(
       /CERTIFICATE_REQUIRED|ECONNRESET/,

@@ -72,7 +72,7 @@ export const certsCommand: CommandModule = {
     addExamples(init, [
       first,
       {
-        run: "npx cadastre certs init --dir certs --servers s1.internal,s2.internal,s3.internal --nodes n1",
+        run: "npx cadastre certs init --dir certs --servers s1.lan,s2.lan,s3.lan --nodes n1",
         does: "for three servers and a node",
       },
     ]);
