@@ -45,8 +45,8 @@ storage:
 
 # There is no CPU limit, because throttling delays heartbeats and renewals.
 resources:
-  requests: { cpu: "1", memory: 1Gi }
-  limits: { memory: 2Gi }
+  requests: {cpu: "1", memory: 1Gi}
+  limits: {memory: 2Gi}
 
 # required: one server per Kubernetes node. preferred: servers may share one, for test clusters.
 antiAffinity: required
