@@ -109,7 +109,7 @@ test.each([
   const { hostname, port } = new URL(`http://${there(cluster.servers[0]).http}`);
   const socket = connect(Number(port), hostname);
   onTestFinished(() => void socket.destroy());
-  socket.write(`${head}\r\nhost: cadastre\r\n\r\n`);
+  socket.write(`${head}\r\nhost: localhost\r\n\r\n`);
   const answer = String(await once(socket, "data"));
   expect(answer).toContain(`HTTP/1.1 ${status} `);
   expect(answer).toMatch(/\r\n\{"error":\{"reason":"[A-Z_]+","message":".*"\}\}$/);
@@ -130,7 +130,7 @@ test("a watch resumes after its last event, without a second snapshot", async ()
 test("pipelined watches leave no slot taken", async () => {
   const { hostname, port } = new URL(`http://${there(cluster.servers[0]).http}`);
   const socket = connect(Number(port), hostname);
-  const request = "GET /v1/directory/watch HTTP/1.1\r\nHost: cadastre\r\n\r\n";
+  const request = "GET /v1/directory/watch HTTP/1.1\r\nHost: localhost\r\n\r\n";
   socket.write(request.repeat(HTTP_WATCHES_MAX + 1));
   await once(socket, "data");
   socket.destroy();

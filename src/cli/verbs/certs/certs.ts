@@ -48,8 +48,8 @@ export const certsCommand: CommandModule = {
         "Create an authority, and credentials for an admin, a reader, servers and nodes.",
       )
       .requiredOption("--dir <dir>", "folder for the PEM files")
-      .option("--servers <hosts>", "the DNS name or IP address of server 1, 2 and so on", addWords)
-      .option("--nodes <ids>", "ids of storage nodes", addWords)
+      .option("--servers <hosts>", "the host of server 1, 2 and so on; repeatable", addWords)
+      .option("--nodes <ids>", "ids of storage nodes; repeatable", addWords)
       .action((flags: InitFlags) => runInit(flags, context));
     const issue = certs
       .command("issue")
