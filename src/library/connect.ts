@@ -9,7 +9,10 @@ import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
 import { openRevocationFeed } from "./client/grpc/process-revocations.ts";
 import type { RevocationFeed } from "./client/grpc/revocation-feed.ts";
-import { currentEndpoints } from "./client/client.ts";
+import { type Client, currentEndpoints } from "./client/client.ts";
+import { despiteLoad, untilAvailable, type WaitOptions } from "./client/until-available.ts";
+import { checkTransferAddress } from "./replication/grpc/transfer-exposure.ts";
+import type { ClusterStatus } from "../common/wire/rpcs/cluster/status.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";
 import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls-files.ts";
@@ -24,6 +27,7 @@ import { keepTickShape } from "./tick-shape.ts";
 
 const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
   timeoutMs: true,
+  credentials: true,
   tls: true,
   logger: true,
 });
@@ -43,7 +47,15 @@ const connections = new OpenCount(
 export interface ConnectOptions {
   /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
   readonly timeoutMs?: number | undefined;
-  /** Connects with TLS, and identifies this process by certificate or token. */
+  /**
+   * Connects with TLS. It is the path of one file with this process's certificate, its key and the
+   * cluster's CA, as `cadastre certs` writes it.
+   *
+   * @example
+   * connect("10.0.0.1:7400", { credentials: "n1.creds" });
+   */
+  readonly credentials?: string | undefined;
+  /** In place of `credentials`: separate files, a token, or a mode other than `require`. */
   readonly tls?: TlsOptions | undefined;
   /**
    * Receives changes of ownership, lease trouble, failed requests and warnings. Default: no log.
@@ -64,7 +76,8 @@ export function connect(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Cadastre {
-  const { logger, timeoutMs = 10_000, tls } = options;
+  const { logger, timeoutMs = 10_000 } = options;
+  const tls = tlsOf(options);
   const servers = [endpoints]
     .flat()
     .join(",")
@@ -107,6 +120,8 @@ export function connect(
     localNodes,
     loadOwners: async () => (await import("./owners.ts")).OWNERS,
     openNodeData: async (dir) => (await import("./fence/stores/node-data.ts")).openNodeData(dir),
+    checkTransferAddress: (address, waiting) =>
+      checkTransferAddress(address, tls, () => statusAtStart(client, waiting)),
     openTransfer: async (address, serve, bound, checkPass) => {
       const { openTransfer } = await import("./replication/grpc/transfer.ts");
       return openTransfer(address, serve, files, bound, checkPass, revocations);
@@ -117,6 +132,21 @@ export function connect(
     onClosed: connections.add(log),
   };
   return revocations === undefined ? new Cadastre(host) : new SecuredCadastre(host, revocations);
+}
+
+function statusAtStart(client: Client, waiting: WaitOptions): Promise<ClusterStatus> {
+  const options = { ...waiting, timers: processTimers };
+  const read = (): Promise<ClusterStatus> =>
+    client.cluster.getStatus({}, { signal: waiting.signal });
+  return untilAvailable(() => despiteLoad(read, options), options);
+}
+
+function tlsOf({ credentials, tls }: ConnectOptions): TlsOptions | undefined {
+  if (credentials === undefined) return tls;
+  if (tls === undefined) return { ca: credentials, cert: credentials, key: credentials };
+  throw new TypeError(
+    "connect takes credentials or tls, not both; name the file as tls.ca, tls.cert and tls.key",
+  );
 }
 
 /** A handle with TLS, which also follows the cluster's revocation list. */

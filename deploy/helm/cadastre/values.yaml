@@ -28,6 +28,10 @@ tls:
   # Servers pick up changes to it without a restart.
   secretName: ""
 
+# The consent to run while anybody who reaches the pods can read or delete all data. The chart needs
+# it with tls.enabled false, and while config.tls.mode is accept or prefer.
+insecure: false
+
 # Further settings, as in docs/reference/configuration.md. The Secret is mounted at /etc/cadastre/tls:
 #   auth: {keySet: /etc/cadastre/tls/jwks.json, revoked: /etc/cadastre/tls/revoked}
 # Add auth.subjects to give roles to service accounts, and http.allowedHosts (docs/operate/secure.md).

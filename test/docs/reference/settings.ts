@@ -15,6 +15,7 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
 /** Defaults that are not constants. */
 const DERIVED: Readonly<Record<string, string>> = {
   "backup.dir": "none",
+  credentials: "no TLS",
   "tls.ca": "no TLS",
   "tls.cert": "no TLS",
   "tls.key": "no TLS",
@@ -24,7 +25,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "auth.audience": "`cadastre`",
   "auth.revoked": "none",
   "auth.subjects": "none",
-  "http.allowedHosts": "any",
+  "http.allowedHosts": "[its own names](security.md#host-names)",
   "server.id": "required",
   "server.dataDir": "required",
   "listen.grpc": "from `cluster.servers`",
