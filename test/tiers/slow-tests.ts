@@ -98,7 +98,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: "src/library/proxy src/library/http src/cli/sidecar src/cli/verbs/sidecar",
     tests: `integration/sidecar-load integration/counters integration/sidecar-software/mcp
       integration/sidecar-software/socket-io integration/sidecar-software/y-websocket
-      integration/sidecar/verbs`,
+      integration/sidecar/verbs integration/security/every-address`,
   },
   {
     sources: `deploy/haproxy deploy/nginx docs/build/routing-tier.md docs/examples/python-tier

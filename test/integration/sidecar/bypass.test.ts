@@ -1,5 +1,5 @@
 // A sidecar and a service that callers could reach past it. A second loopback address stands in
-// for the network here; integration/security/ports has a service that listens on every address.
+// for the network here; security/every-address has a service that listens on every address.
 
 import { once } from "node:events";
 import { createServer } from "node:http";
