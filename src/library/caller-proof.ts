@@ -1,7 +1,7 @@
 /**
  * The proof that a routed request comes from a process that the servers admit (law 58, decision
  * 0140). It is a digest of the keyspace's secret and of the operation, so the secret itself never
- * leaves a process, and a proof that is overheard is good for no other operation.
+ * leaves a process, and a proof that is overheard is good for no other key or id.
  */
 
 import { timingSafeEqual } from "node:crypto";

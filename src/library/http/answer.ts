@@ -36,6 +36,7 @@ import { routedSecretCheck } from "./key-origin.ts";
 export const TIMEOUT_HEADER = "cadastre-timeout";
 const TIMEOUT_MS_MAX = 2 ** 30;
 const BODY_BYTES_MAX = 1024 * 1024;
+const BODY_READ = "the request body was already read; mount the node before any body parser";
 
 /** What an HTTP handler is told about an admitted request. */
 export interface HttpContext extends RequestContext {
@@ -110,9 +111,7 @@ export function httpResponder<Request extends ServedRequest>(
     const asked = headerToScan(request.headers[SCAN_HEADER], isReadMethod(request.method));
     if (!asked.ok) return asked;
     const scan = asked.value;
-    if (stream.readableDidRead) {
-      throw new Error("the request body was already read; mount the node before any body parser");
-    }
+    if (stream.readableDidRead) throw new Error(BODY_READ);
     const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));

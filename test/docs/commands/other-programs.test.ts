@@ -17,6 +17,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^docker /, "integration/deploy/compose"],
   [/^helm /, "integration/deploy/helm"],
   [/(^|\|\| )(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
+  [/\| sha256sum /, "integration/security/planted-secrets"],
   [/^curl /, "integration/http/documented"],
   [/^haproxy /, "integration/routing-tier/stock-proxies"],
   [/^python3 tier\.py /, "integration/routing-tier/python-tier"],

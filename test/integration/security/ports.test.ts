@@ -18,7 +18,8 @@ import { freeAddress, freeClusterPort } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 
-const NODE = `const { connect } = require("./cadastre"), { openLevelStore } = require(process.argv[2]);
+const NODE = `const { connect } = require("./cadastre");
+const { openLevelStore } = require(process.argv[2]);
 const cadastre = connect(process.env.CADASTRE_ENDPOINTS, { credentials: process.argv[3] });
 const options = { id: "n", address: "127.0.0.1:1", keyspaces: ["kept"], dataDir: "n" };
 openLevelStore("values")
@@ -30,7 +31,7 @@ const LEVEL = createRequire(import.meta.url).resolve("cadastre/level");
 const LISTENING = "0A";
 
 /** The TCP and UDP addresses on which the process listens. IPv6 ones stay in the kernel's form. */
-function portsOf(pid: number): string[] {
+function portsOf(pid: number): Set<string> {
   const links = readdirSync(`/proc/${pid}/fd`).flatMap((fd) => {
     try {
       return [readlinkSync(`/proc/${pid}/fd/${fd}`)];
@@ -49,7 +50,7 @@ function portsOf(pid: number): string[] {
         ([host, port]) => `${host === "0100007F" ? "127.0.0.1" : host}:${parseInt(port ?? "", 16)}`,
       ),
   );
-  return [...new Set(found)].toSorted();
+  return new Set(found);
 }
 
 /** Starts one process of each kind, with no more settings than it must have. */
@@ -147,12 +148,12 @@ describe.each([false, true])("with TLS: %s", (hasTls) => {
 
   test("no process has a port that this file does not try, or one beyond loopback", () => {
     const { control, dev, gateway, idle, node, router, server, sidecar } = all;
-    expect(portsOf(dev.pid)).toEqual([control]);
-    expect(portsOf(server.pid)).toEqual([server.grpc, server.peer, server.http].toSorted());
+    expect(portsOf(dev.pid)).toEqual(new Set([control]));
+    expect(portsOf(server.pid)).toEqual(new Set([server.grpc, server.peer, server.http]));
     for (const one of [router, sidecar, gateway])
-      expect(portsOf(one.pid)).toEqual([one.listen, one.http].toSorted());
-    expect(portsOf(node.pid)).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)]);
-    expect(portsOf(idle.pid)).toEqual([]);
+      expect(portsOf(one.pid)).toEqual(new Set([one.listen, one.http]));
+    expect([...portsOf(node.pid)]).toEqual([expect.stringMatching(/^127\.0\.0\.1:/)]);
+    expect(portsOf(idle.pid).size).toBe(0);
   });
 
   test("a server's client port", async () => {
@@ -188,7 +189,7 @@ describe.each([false, true])("with TLS: %s", (hasTls) => {
   });
 
   test("a node's transfer port", async () => {
-    const address = there(portsOf(all.node.pid)[0]);
+    const address = there([...portsOf(all.node.pid)][0]);
     await expectCall(address, "/cadastre.transfer.v1.Transfer/Exchange", "served");
     await expectCall(address, "/cadastre.transfer.v1.Transfer/ExchangeWithPass", "refused");
   });
