@@ -77,6 +77,8 @@ export const DEADLINE_MS = 20_000;
 /** Where one attempt goes. Send `claim` along and pass it to `node.run` on the other side. */
 export interface Target extends Destination {
   readonly claim: CheckedClaim;
+  /** Over HTTP or gRPC, send it as `cadastre-proof` so that you count as the library. */
+  readonly proof?: string | undefined;
 }
 
 /** The arguments for one call of a grpc-js stub. */
@@ -88,11 +90,7 @@ export interface GrpcTarget {
   readonly deadline: number;
 }
 
-interface ProvenTarget extends Target {
-  readonly proof?: string | undefined;
-}
-
-type SendTo<Value> = (to: ProvenTarget, control?: AttemptControl) => Promise<Result<Value, Signal>>;
+type SendTo<Value> = (to: Target, control?: AttemptControl) => Promise<Result<Value, Signal>>;
 
 /** Every method that sends throws a RouteError if no owner has answered by the deadline. */
 export class Routes {
@@ -307,14 +305,11 @@ export class Routes {
     let key = keyToBytes(given);
     if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
     let chainOf: (() => string) | undefined;
-    // A proxy sends for its callers, and an application's own transport has no place for a proof.
-    const prove = isCallersSend ? undefined : this.#proofs.forCall();
-    const tried = prove && this.#proofs.whenTried();
+    const [prove, tried] = [this.#proofs.forCall(), this.#proofs.whenTried()];
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
       const claim = checkClaim({ keyspace: this.keyspace, key, callChain: chainOf?.(), ...to });
       if (!claim.ok) return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
-      if (prove === undefined) return send({ claim: claim.value, ...to }, control);
       return send({ claim: claim.value, proof: prove(claim.value), ...to }, control);
     };
     const parent = RunningHandler.current();
@@ -354,12 +349,7 @@ export class Routes {
 
 /** One attempt of a unary call, with the claim in its metadata. */
 export function callTarget<Answer>(
-  {
-    address,
-    claim,
-    proof,
-    timeoutMs,
-  }: Pick<ProvenTarget, "address" | "claim" | "proof" | "timeoutMs">,
+  { address, claim, proof, timeoutMs }: Pick<Target, "address" | "claim" | "proof" | "timeoutMs">,
   start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
   control?: AttemptControl,
 ): Promise<Result<Answer, Signal>> {

@@ -17,6 +17,7 @@ const URL_TEXT = "postgres://app:hunter2@db:5432/shop";
 test.each([
   [`no ${URL_TEXT} today`, "no postgres://app:***@db:5432/shop today"],
   ["redis://:hunter2@cache", "redis://:***@cache"],
+  ["postgres://dom\\u:hunter2@h", "postgres://dom\\u:***@h"],
   ["amqp://me@corp:hunter2@mq", "amqp://me@corp:***@mq"],
   ['http://a:h@n/t#e"r\\2@db/x', "http://a:***@db/x"],
   ["http://a:1234@db and http://b:5x@db", "http://a:***@db and http://b:***@db"],
@@ -38,6 +39,12 @@ test.each([
   '{"a":"http://db:80","b":"ops@example.com"}',
 ])("%s has no password", (text) => {
   expect(maskPasswords(text)).toBe(text);
+});
+
+test("a URL object's parameter and a text of any length are masked", () => {
+  expect(withoutPasswords(new URL("pg://db/?password=hunter2"))).toBe("pg://db/?password=***");
+  const long = `${"://a:".repeat(200_000)} ${URL_TEXT}?password=${"x".repeat(20_000_000)}`;
+  expect(maskPasswords(long).includes("hunter2")).toBe(false);
 });
 
 test("a text that was cut in a password loses the rest of it", () => {

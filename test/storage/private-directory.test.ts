@@ -41,6 +41,14 @@ test.each(Object.entries(OPENERS))("the folder of a %s is closed, new or old", a
   expect(modeOf(parent)).toBe("755");
 });
 
+test.each(Object.entries(OPENERS))("the umask 027 lets no group into a %s", async (_, use) => {
+  const parent = path.join(folderWith("755"), "node");
+  const umask = process.umask(0o027);
+  onTestFinished(() => void process.umask(umask));
+  await use(path.join(parent, "store"));
+  expect(modeOf(path.join(parent, "store"))).toBe("700");
+});
+
 test("a map file and certificates close a folder that they create, and no other", async () => {
   const dir = folderWith("755");
   for (const file of ["map", "maps/map"]) await mapFile(path.join(dir, file)).save([]);

@@ -20,4 +20,8 @@ test("a credentials file is reloaded, unless it was cut off before its authoriti
   writeFileSync(file, textOf(b.cert, b.key, a.ca, b.ca));
   await files.reload();
   expect(seen()).toEqual(["b", 2]);
+  // Another order cannot tell the authorities apart, so each certificate is one.
+  writeFileSync(file, textOf(a.key, a.cert, a.ca));
+  await files.reload();
+  expect(seen()).toEqual(["a", 2]);
 });

@@ -219,7 +219,8 @@ export class ServiceNode implements Backend {
     const { allowBypass, http, listen, upstream: given } = this.#options;
     if (allowBypass === true || this.#health.state !== "ready") return undefined;
     const { address: upstream } = this.#upstream;
-    return bypassError({ upstream, own: [listen, http], hasVariables: given === undefined });
+    const [hasVariables, isServing] = [given === undefined, this.#node !== undefined];
+    return bypassError({ upstream, own: [listen, http], hasVariables, isServing });
   }
 
   async #watchBypass(): Promise<void> {

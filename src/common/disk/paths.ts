@@ -8,7 +8,7 @@ import { access, constants, mkdir, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { codeOf, fromLevelError, StorageError } from "./errors.ts";
 import { openFile } from "./open-file.ts";
-import { keepPrivate } from "./private-directory.ts";
+import { keepNewPrivate } from "./private-directory.ts";
 
 /** A file's text; undefined when there is no such file. */
 export async function readIfPresent(path: string): Promise<string | undefined> {
@@ -44,7 +44,7 @@ export async function createDirectory(path: string): Promise<void> {
     throw codeOf(error) === "ENOENT" ? await whyNotCreated(resolve(path), error) : error;
   });
   if (firstMade === undefined) return;
-  keepPrivate(path, { isNew: true });
+  keepNewPrivate(path, firstMade);
   let made = resolve(path);
   for (const last = dirname(resolve(firstMade)); made !== last; made = dirname(made)) {
     await syncPath(dirname(made));

@@ -5,7 +5,7 @@
 
 import { chmodSync, mkdirSync, realpathSync, type Stats, statSync } from "node:fs";
 import { homedir } from "node:os";
-import { dirname, join, sep } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 
 const SETGID = 0o2000;
 const STICKY = 0o1000;
@@ -39,7 +39,15 @@ export function keepPrivate(dir: string, { folders = [], isNew = false }: Privac
 
 /** Creates a closed directory, with its parents. One that exists is left as it is. */
 export function createPrivate(dir: string): void {
-  if (mkdirSync(dir, { recursive: true }) !== undefined) keepPrivate(dir, { isNew: true });
+  const firstMade = mkdirSync(dir, { recursive: true });
+  if (firstMade !== undefined) keepNewPrivate(dir, firstMade);
+}
+
+/** The parents that were made for it come first, or their group would seem to have been chosen. */
+export function keepNewPrivate(dir: string, firstMade: string): void {
+  const own = resolve(dir);
+  if (own.length > resolve(firstMade).length) keepNewPrivate(dirname(own), firstMade);
+  keepPrivate(own, { isNew: true });
 }
 
 /** Such as /tmp, the home directory, the working directory, and those above them. */
@@ -63,8 +71,9 @@ function contains(dir: string, find: () => string): boolean {
  */
 function isInGroupDirectory(dir: string): boolean {
   const parent = dirname(realpathSync(dir));
-  const { mode } = statSync(parent);
-  return (mode & GROUP) !== 0 && (mode & (SETGID | OTHERS)) === 0 && !contains(parent, homedir);
+  const stats = statSync(parent);
+  const isForGroup = (stats.mode & GROUP) !== 0 && (stats.mode & (SETGID | OTHERS)) === 0;
+  return isForGroup && !hasOtherUses(parent, stats);
 }
 
 /** Whether somebody has chosen to let the group in. The umasks 002 and 022 let everybody in. */

@@ -147,7 +147,7 @@ export class TlsFiles {
     const { ca: caPath, cert: certPath = "", key: keyPath = "" } = this.paths;
     const isOneFile = caPath === certPath && caPath === keyPath;
     const authorities = certificatesIn(authoritiesIn(caText, caPath, isOneFile), caPath);
-    const own = isOneFile ? certText?.split(PEM_KEY_END)[0] : certText;
+    const own = isOneFile ? (partsOf(caText)?.[0] ?? certText) : certText;
     const chain = own === undefined ? undefined : certificatesIn(own, certPath);
     const certificate = chain?.[0];
     if (certificate?.checkPrivateKey(keyIn(key ?? "", keyPath)) === false) {
@@ -225,10 +225,16 @@ function invalidText(certificates: readonly X509Certificate[], nowMs: number): s
 }
 
 /** A credentials file holds a certificate with its issuers, its key, and then the authorities. */
-function authoritiesIn(text: string, path: string, isCredentialsFile: boolean): string {
+function partsOf(text: string): readonly [own: string, authorities: string] | undefined {
   const [before = "", after = ""] = text.split(PEM_KEY_END);
-  if ([before, after].every((part) => part.includes("-----BEGIN CERTIFICATE"))) return after;
-  if (!isCredentialsFile) return text;
+  const hasBoth = [before, after].every((part) => part.includes("-----BEGIN CERTIFICATE"));
+  return hasBoth ? [before, after] : undefined;
+}
+
+/** In a file with another order, every certificate is trusted, as in any CA file. */
+function authoritiesIn(text: string, path: string, isOneFile: boolean): string {
+  const isWhole = PEM_KEY_END.test(text) && (text.match(PEM_CERTIFICATE)?.length ?? 0) > 1;
+  if (isWhole || !isOneFile) return partsOf(text)?.[1] ?? text;
   throw new TlsError(
     `${path} is not a credentials file; give a NAME.creds from \`cadastre certs\`, or join a ` +
       "certificate, its key and the CA into one file, in that order",

@@ -14,6 +14,8 @@ export type Sender =
   | { readonly isLibrary: true }
   | { readonly isLibrary?: undefined; readonly certificate: string };
 
+/** Tells the owner that a proxy's caller has chosen the operation id. */
+export const CHOSEN_HEADER = "cadastre-chosen";
 const CREDENTIAL = /^(?:authorization|cookie|x-api-key)$/i;
 const FINGERPRINTS = new WeakMap<Socket, string>();
 
@@ -31,6 +33,15 @@ export function callerOf(request: IncomingMessage, id: string, sender: Sender): 
   return sender.isLibrary
     ? LIBRARY + credentialsOf(request, id, "")
     : OUTSIDE + credentialsOf(request, id, sender.certificate);
+}
+
+/** Whether the request says that a proxy has sent it. That proves nothing. */
+export function isFromProxy(sent: IncomingMessage["headers"]): boolean {
+  return "cadastre-hops" in sent && "x-forwarded-for" in sent;
+}
+
+export function hasCredentials({ rawHeaders }: IncomingMessage): boolean {
+  return rawHeaders?.some((name, at) => at % 2 === 0 && CREDENTIAL.test(name));
 }
 
 /** It reads the raw headers, because an application's middleware may have changed the others. */

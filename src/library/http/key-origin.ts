@@ -8,6 +8,7 @@ import type { IncomingMessage } from "node:http";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";
 import { hostKey } from "../proxy/key/host.ts";
 import { decodeLoosely } from "../proxy/key/text.ts";
+import { isFromProxy } from "./caller.ts";
 
 /** A shorter key can occur in a header by chance, such as in a length. */
 const CREDENTIAL_BYTES_MIN = 8;
@@ -25,8 +26,7 @@ export function routedSecretCheck(
     const { headers, originalUrl = request.url ?? "/" } = request;
     const text = Buffer.from(key).toString();
     const isPublic = isInAddress(text, originalUrl, headers.host);
-    // A proxy adds both. It needs no proof here, because they can only hide more.
-    if ("cadastre-hops" in headers && "x-forwarded-for" in headers) return !isPublic;
+    if (isFromProxy(headers)) return !isPublic;
     if (isPublic || key.length < CREDENTIAL_BYTES_MIN) return undefined;
     const isInHeader = Object.entries(headers).some(
       ([name, value]) => !name.startsWith("cadastre-") && String(value).includes(text),

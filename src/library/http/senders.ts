@@ -4,6 +4,7 @@
  * or over a connection with a certificate of the cluster.
  */
 
+import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -21,7 +22,13 @@ import {
 import type { CheckedClaim } from "../claim.ts";
 import type { Host } from "../host.ts";
 import { digestOf } from "../operation.ts";
-import { certificateOf, type Sender } from "./caller.ts";
+import {
+  certificateOf,
+  CHOSEN_HEADER,
+  hasCredentials,
+  isFromProxy,
+  type Sender,
+} from "./caller.ts";
 
 /** A client certificate ends at the first proxy, which passes its fingerprint on. */
 export const CERTIFICATE_HEADER = "cadastre-certificate";
@@ -51,9 +58,7 @@ export class Senders {
       if (!proven.ok) return proven;
       if (proven.value === OWN_REQUEST) return ok(THE_LIBRARY);
       if (proven.value !== undefined) return ok({ certificate: stated });
-      // A proxy may have a certificate of the cluster, but its callers write the headers.
-      const named = sent["x-forwarded-for"] === undefined ? THE_LIBRARY : { certificate: stated };
-      return this.#byCertificate(request, claim, named, stated);
+      return this.#byCertificate(request, claim, sent);
     };
     const [own, other] = [OWN_REQUEST, onBehalfOf(stated)];
     const likely = claim.hops === undefined ? [own] : [other, own];
@@ -73,16 +78,16 @@ export class Senders {
   #byCertificate(
     request: IncomingMessage,
     { keyspace }: CheckedClaim,
-    named: Sender,
-    stated: string,
+    sent: IncomingHttpHeaders,
   ): Judged | Promise<Judged> {
     const { revocations } = this.#host;
-    const own = certificateOf(request);
-    // What a stranger states is not believed. It only keeps apart the callers of an older proxy.
-    const stranger = { certificate: stated === "" ? own : `unproven:${digestOf(own + stated)}` };
+    const [own, stated] = [certificateOf(request), String(sent[CERTIFICATE_HEADER] ?? "")];
+    const stranger = outsider(request, sent, stated === "" ? own : unproven(own + stated, sent));
     const credential = own === "" ? null : this.#credentialOn(request.socket);
     if (!credential || credential.identity.keyspaces?.includes(keyspace) === false)
       return ok(stranger);
+    // A proxy may have a certificate of the cluster, but its callers write the headers.
+    const named = "x-forwarded-for" in sent ? outsider(request, sent, stated) : THE_LIBRARY;
     const judge = (): Judged => {
       if (revocations?.isKnown !== true) return cannotCheck("the cluster's revocation list");
       const hasLapsed = revocations.includes(credential) || Date.now() >= credential.expiresAtMs;
@@ -103,4 +108,22 @@ export class Senders {
     this.#credentials.set(socket, isOurs ? presented : null);
     return isOurs ? presented : null;
   }
+}
+
+/** A program without a proof or credentials must not equal a gateway's anonymous callers. */
+function outsider(
+  request: IncomingMessage,
+  sent: IncomingHttpHeaders,
+  certificate: string,
+): Sender {
+  const isAnonymous = certificate === "" && !isFromProxy(sent) && !hasCredentials(request);
+  return { certificate: isAnonymous ? "direct" : certificate };
+}
+
+/**
+ * Stands for a certificate that a stranger names. It keeps apart the callers of a proxy that has no
+ * proof. Anybody could name the same one, so it never matches under an id that can be guessed.
+ */
+function unproven(fingerprints: string, sent: IncomingHttpHeaders): string {
+  return `unproven:${CHOSEN_HEADER in sent ? randomUUID() : digestOf(fingerprints)}`;
 }

@@ -14,12 +14,12 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Host } from "../host.ts";
-import { callerOf } from "../http/caller.ts";
+import { callerOf, CHOSEN_HEADER } from "../http/caller.ts";
 import { Senders } from "../http/senders.ts";
 import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
-import { CHOSEN_HEADER, isEventSource, REPEAT_HEADER } from "./headers.ts";
+import { isEventSource, REPEAT_HEADER } from "./headers.ts";
 import { mayBeUnder } from "./key/path.ts";
 import { keyReader, type KeyReader } from "./key/reader.ts";
 import {

@@ -18,8 +18,6 @@ export const OWNER_HEADER = "cadastre-owner";
 export const OUTCOME_HEADER = "cadastre-outcome";
 /** Asks the owner for status 102 before its service runs, so that every run can be counted. */
 export const REPEAT_HEADER = "cadastre-repeat";
-/** Tells the owner that the caller has chosen the operation id. */
-export const CHOSEN_HEADER = "cadastre-chosen";
 /** Marks an interim response: the owner may still send the request back, so its body is kept. */
 export const HELD_HEADER = "cadastre-held";
 export const LARGE_RESPONSE: string =

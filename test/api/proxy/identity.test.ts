@@ -20,6 +20,7 @@ import { Publisher } from "../../tls/published.ts";
 import { FACES, fleet, listen, realWorld, send } from "./fleet.ts";
 
 const POST = { method: "POST", path: "/t/apple" };
+const STRANGER: unknown = expect.stringMatching(/^outside:[\w-]{22}$/);
 const AS_PROXY = { "cadastre-hops": "1", "x-forwarded-for": "10.0.0.1" };
 
 async function claimHeaders(world: World, operationId = "op") {
@@ -34,7 +35,7 @@ describe.each(FACES)("behind the %s", (face) => {
     await (await world.cadastre.routes("kv")).fetch("apple", { ...POST, operationId: "own" });
     await send(a, undefined, { ...POST, headers: await claimHeaders(world) });
     const heads = seen.map(({ request }) => request.headers);
-    expect(heads.map((one) => one["cadastre-caller"])).toEqual(["library:none", "outside:none"]);
+    expect(heads.map((one) => one["cadastre-caller"])).toEqual(["library:none", STRANGER]);
     expect(seen.flatMap(({ request }) => request.rawHeaders)).not.toContain("cadastre-proof");
   });
 });
@@ -65,7 +66,7 @@ describe("at node.http", () => {
       expect(await post("op", { "cadastre-proof": proof, "cadastre-library": "1" })).toBe(409);
     expect(await post("op")).toBe(409);
     expect(await post("op", { "cadastre-proof": own })).toBe("1 library:none");
-    expect(await post("new")).toBe("4 outside:none");
+    expect(await post("new")).toMatch(/^4 outside:/);
   });
 
   test("a client in another language makes its proof as the reference says", async () => {
@@ -95,6 +96,26 @@ describe("at node.http", () => {
     const first = await post("op", as("AA:01"));
     expect([await post("op", as("BB:02")), await post("op", AS_PROXY)]).toEqual([409, 409]);
     expect(await post("op", as("AA:01"))).toBe(first);
+    const chosen = { ...as("AA:01"), "cadastre-chosen": "1" };
+    expect(await post("order-1", chosen)).toMatch(/^2 outside:/);
+    expect([await post("order-1", chosen), await post("order-1", as("AA:01"))]).toEqual([409, 409]);
+  });
+
+  test("a program without a proof shares nothing with a gateway's anonymous callers", async () => {
+    const { post } = await start();
+    const [first, cookie] = [await post("op"), { cookie: "alice" }];
+    expect([await post("op", AS_PROXY), await post("op")]).toEqual([409, first]);
+    expect(await post("own", cookie)).toBe(await post("own", { ...AS_PROXY, ...cookie }));
+  });
+
+  test("a transport of your own gets a proof to pass on", async () => {
+    const { post, routes } = await start();
+    const sent = await routes.withOwner(
+      "apple",
+      async ({ proof }) => ({ ok: true, value: await post("op", { "cadastre-proof": proof }) }),
+      { operationId: "op" },
+    );
+    expect(sent.value).toBe("1 library:none");
   });
 });
 
@@ -156,7 +177,7 @@ describe("over TLS", async () => {
     const { ask } = await start();
     expect(await ask(await pki.issue("reader/r"))).toBe("library:none");
     expect(await ask(await pki.issue("reader/r?keyspace=kv"))).toBe("library:none");
-    expect(await ask(undefined)).toBe("outside:none");
+    expect(await ask(undefined)).toEqual(STRANGER);
     const others = [
       await foreign.issue("admin/r"),
       await pki.issue("reader/r?keyspace=other"),
@@ -171,7 +192,8 @@ describe("over TLS", async () => {
     const { ask } = await start();
     const [one, other] = [await pki.issue("reader/one"), await pki.issue("reader/other")];
     const alice = { ...AS_PROXY, "cadastre-certificate": "AA:01" };
-    expect(await ask(one, { "x-forwarded-for": "10.0.0.1" })).toBe("outside:none");
+    expect(await ask(one, { "x-forwarded-for": "10.0.0.1" })).toEqual(STRANGER);
+    expect(await ask(one, AS_PROXY)).toBe("outside:none");
     expect(await ask(one, alice)).toBe(await ask(other, alice));
     expect(await ask(undefined, alice)).not.toBe(await ask(one, alice));
   });

@@ -56,7 +56,7 @@ test("a service that opens such an address later ends its sidecar", async () => 
 });
 
 test("a service on another machine is refused, and the sidecar's own port is no bypass", async () => {
-  const facts = { own: [], hasVariables: false };
+  const facts = { own: [], hasVariables: false, isServing: false };
   const remote = await bypassError({ ...facts, upstream: "192.0.2.1:3000" });
   expect(remote?.message).toContain("192.0.2.1:3000 is on the network");
   const upstream = await freeAddress();

@@ -8,15 +8,15 @@ import { isError } from "../result.ts";
 const MASK = "***";
 /** A character of a URL, which may be inside a JSON string. A match never leaves that string. */
 const CHAR = String.raw`(?:[^\s"\\]|\\\S|"(?![,:}\]]))`;
-const USER = String.raw`:\/\/[^\s"\\:/?#[]{0,256}:`;
+const USER = String.raw`:\/\/[^\s":/?#[]{0,256}:`;
 /**
  * People often forget to escape a password, so it runs to the last `@`, even past a slash. Digits
  * before a path, or before the next address of a list, are a port.
  */
-const USER_INFO = new RegExp(String.raw`(${USER})(?!\d{1,5}[/?,])${CHAR}{1,4096}@`, "g");
+const USER_INFO = new RegExp(String.raw`(${USER})(?!\d{1,5}[/?,])(${CHAR}{1,4096})`, "g");
 const CUT_USER_INFO = new RegExp(String.raw`(${USER})(?!\d{1,5}[/?,])[^\s"@]+$`);
 const PARAMETER = new RegExp(
-  String.raw`([?&;](?:\w{0,16}password|passwd|pwd)=)(?:(?![&"])${CHAR})+`,
+  String.raw`([?&;](?:\w{0,16}password|passwd|pwd)=)(?:(?![&"])${CHAR}){1,4096}`,
   "gi",
 );
 /** Deep enough for an error in a log line's fields, with a few causes and their options. */
@@ -26,7 +26,13 @@ const DEPTH_MAX = 8;
 export function maskPasswords(text: string): string {
   // A program in plain JavaScript can give anything as the message of a rejection.
   if (typeof text !== "string" || !text.includes("://")) return text;
-  return text.replace(USER_INFO, `$1${MASK}@`).replace(PARAMETER, `$1${MASK}`);
+  return text.replace(USER_INFO, maskUserInfo).replace(PARAMETER, `$1${MASK}`);
+}
+
+/** The pattern does not look for the `@` itself, because it would search again from each `://`. */
+function maskUserInfo(whole: string, user: string, rest: string): string {
+  const at = rest.lastIndexOf("@");
+  return at < 1 ? whole : user + MASK + rest.slice(at);
 }
 
 /** The same for a text that was cut at a limit, and so may end in the middle of a password. */
@@ -46,7 +52,10 @@ function masked(value: unknown, copies: Map<object, unknown>, depth: number): un
   if (typeof value === "string") return maskPasswords(value);
   if (typeof value !== "object" || value === null || depth === 0) return value;
   if (copies.has(value)) return copies.get(value);
-  if (value instanceof URL) return value.password === "" ? value : maskPasswords(value.href);
+  if (value instanceof URL) {
+    const shown = maskPasswords(value.href);
+    return shown === value.href ? value : shown;
+  }
   const copy = emptyCopyOf(value);
   if (copy === undefined) return value;
   // A reference back to the value must not lead to the original, if that has a password.
