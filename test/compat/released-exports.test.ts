@@ -81,13 +81,14 @@ function widen(text: string, file: string): string {
 
 /**
  * Only the library can make a Client, so the one that a program passes on has today's services.
- * Only `join` makes a seat's `users` and `lineage`, and no program is ever given one.
+ * Only `join` makes a seat's `users`, `measures` and `lineage`, and no program is ever given one.
  */
 function useTodaysParts(text: string, file: string): string {
   if (!file.endsWith("fence/seat-options.d.ts")) return text;
   return text
     .replace(/"\.\.\/client\/client\.[jt]s"/, todays("library/client/client.d.ts"))
     .replace(/"\.\/group\/range-users\.[jt]s"/, todays("library/fence/group/range-users.d.ts"))
+    .replace(/"\.\/load\/own-measures\.[jt]s"/, todays("library/fence/load/own-measures.d.ts"))
     .replace(
       /"\.\/lineage\/node-lineage\.[jt]s"/,
       todays("library/fence/lineage/node-lineage.d.ts"),

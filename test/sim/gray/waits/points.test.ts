@@ -17,7 +17,7 @@ const NOT_WAITS: Record<string, string> = {
     EpochMemory.highWater EpochMemory.lowWater EpochMemory.marks EpochMemory.markedKeyspaces
     EpochMemory.origins.foreignKeyspaces ReceiptTable.reachMs StoreDamage.in Patience.isAbandoned
     SeatOptions.freshNonce SeatOptions.longestPauseMs SeatOptions.onEvent SeatOptions.onGone
-    ProxyOptions.onUpstreamError ProxyOptions.onUpstreamResponse`,
+    ProxyOptions.onUpstreamError ProxyOptions.onUpstreamResponse GuardRequest.isSecret`,
   "Nothing waits for it": "NodeEvents.warning NodeEvents.stopped EpochMemory.dropMarks",
   "It runs while the node has no session": "EpochMemory.enterCluster SeatOptions.voidProof",
   "It runs in the same step as EpochMemory.remember": "EpochMemory.origins.dropForeign",
