@@ -6,7 +6,7 @@ import { printableLine } from "../../../common/base/text/printable.ts";
 import type { Logger } from "../../replica/ports.ts";
 import { standardOutput } from "./background-output.ts";
 import { renderRecord } from "./log-line.ts";
-import { withoutPasswords } from "../../../common/base/text/passwords.ts";
+import { maskPasswords } from "../../../common/base/text/passwords.ts";
 
 export interface ServerLog extends Logger {
   /** The same log, with `component` in every line: "raft", "net", "storage". */
@@ -120,7 +120,7 @@ const OWN_KEYS: readonly string[] = ["level", "time", "server", "component", "ev
 
 function withFields(record: Record<string, unknown>, fields: Fields = {}): Fields {
   for (const key of Object.keys(fields)) {
-    record[OWN_KEYS.includes(key) ? `${key}_` : key] = withoutPasswords(plain(fields[key]));
+    record[OWN_KEYS.includes(key) ? `${key}_` : key] = plain(fields[key]);
   }
   return record;
 }
@@ -138,5 +138,5 @@ function plain(value: unknown): unknown {
 
 /** JSON leaves DEL, C1 and bidi controls as they are, so both forms are escaped here. */
 function writeLine(sink: LogSink, text: string): void {
-  sink.write(`${printableLine(text)}\n`);
+  sink.write(`${printableLine(maskPasswords(text))}\n`);
 }
