@@ -73,7 +73,8 @@ test("refusals, the servers' log and the CLI's output mask, but a JSON answer st
   const sink = { write, flushSync: () => {}, drained: () => Promise.resolve() };
   for (const format of ["json", "pretty"] as const) {
     const log = createServerLog({ serverName: "s1", level: "info", format, sink });
-    log.warn("failed", { error: new Error(URL_TEXT) });
+    // The pretty format would cut this text inside its password.
+    log.warn("failed", { error: new Error(URL_TEXT), why: URL_TEXT.padStart(213, ".") });
   }
   const no = (): boolean => false;
   printableSink({ write }, no).write(URL_TEXT);

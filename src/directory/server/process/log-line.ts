@@ -2,6 +2,7 @@
 //   12:03:04.123 s1 raft: became leader group=0 term=3
 // A pure function of the record, whatever the record holds; what would break the line is quoted.
 
+import { maskPasswords } from "../../../common/base/text/passwords.ts";
 import { inspect } from "node:util";
 
 type LogRecord = Readonly<Partial<Record<string, unknown>>>;
@@ -54,7 +55,9 @@ function eventWords(event: string): string {
 
 function valueText(value: unknown): string {
   const text = typeof value === "string" ? value : messageOf(value);
-  const clipped = text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}...` : text;
+  // A password that is cut off would no longer be found in the finished line.
+  const isLong = text.length > VALUE_LENGTH_MAX;
+  const clipped = isLong ? `${maskPasswords(text).slice(0, VALUE_LENGTH_MAX)}...` : text;
   return BARE_VALUE.test(clipped) ? clipped : JSON.stringify(clipped);
 }
 
