@@ -164,7 +164,10 @@ test("of two holders that await writes to each other's keys, one is refused", as
       const result = await node.run(claim(other), add);
       return result.ok || result.error.metadata["cause"];
     });
-  const results = await Promise.all([cross("a", "b", a.open), cross("b", "a", b.open)]);
+  // The holder that has read first writes first, and two reads of the disk end in any order.
+  const first = cross("a", "b", a.open);
+  await a.opened;
+  const results = await Promise.all([first, cross("b", "a", b.open)]);
   expect(results).toMatchObject([{ value: true }, { value: "cycle" }]);
 });
 
