@@ -44,7 +44,7 @@ export class CallerProofs {
     this.#secret.refresh(claim.epoch, SENDER_PAUSE_MS);
     const secret = this.#secret.ofKeyspace(claim.keyspace);
     if (secret === undefined) return undefined;
-    // The digest is cut short, so it cannot be extended. An HMAC would take four times as long.
+    // The digest is cut short, so it cannot be extended.
     return digestOf(`${secret} ${keyToHeader(claim.key)} ${claim.operationId ?? ""} ${sender}`);
   }
 

@@ -305,7 +305,8 @@ export class Routes {
     let key = keyToBytes(given);
     if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
     let chainOf: (() => string) | undefined;
-    const [prove, tried] = [this.#proofs.forCall(), this.#proofs.whenTried()];
+    const prove = this.#proofs.forCall();
+    const tried = this.#proofs.whenTried();
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
       const claim = checkClaim({ keyspace: this.keyspace, key, callChain: chainOf?.(), ...to });

@@ -219,7 +219,8 @@ export class ServiceNode implements Backend {
     const { allowBypass, http, listen, upstream: given } = this.#options;
     if (allowBypass === true || this.#health.state !== "ready") return undefined;
     const { address: upstream } = this.#upstream;
-    const [hasVariables, isServing] = [given === undefined, this.#node !== undefined];
+    const hasVariables = given === undefined;
+    const isServing = this.#node !== undefined;
     return bypassError({ upstream, own: [listen, http], hasVariables, isServing });
   }
 

@@ -115,7 +115,8 @@ export function httpResponder<Request extends ServedRequest>(
     const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
-    const [{ method }, raw, wantsStream] = [request, rawOf(request), asksForStream(request)];
+    const raw = rawOf(request);
+    const wantsStream = asksForStream(request);
     const sender = await senders.of(raw, claim.value);
     if (!sender.ok) return sender;
     const passOn: Forward<HttpResponse> = (to) =>
@@ -127,7 +128,7 @@ export function httpResponder<Request extends ServedRequest>(
         const result = await handler(Object.assign(context, { body }), request);
         const onBytes = (count: number): void =>
           measures?.add(context.rangeId, "networkBytes", count);
-        const conversion = { method, delivery, onBytes, warn, warnOnce };
+        const conversion = { method: request.method, delivery, onBytes, warn, warnOnce };
         const response = await resultToResponse(result, conversion);
         onBytes(body.length + Buffer.byteLength(response.body));
         return response;
@@ -135,14 +136,14 @@ export function httpResponder<Request extends ServedRequest>(
       {
         isPosition: scan !== undefined,
         scope: routeOf(request),
-        readOnly: isReadMethod(method),
+        readOnly: isReadMethod(request.method),
         // The handler may be mounted behind the middleware.
         caller: raw.cadastre?.caller ?? callerOf(raw, claim.value.operationId ?? "", sender.value),
         isDenial: ({ status }) => isDenial(status),
         arrivedAtMs,
         isSecret: routedSecretCheck(raw),
         serial,
-        repeatable: repeatable === true || isIdempotentMethod(method),
+        repeatable: repeatable === true || isIdempotentMethod(request.method),
         bodyDigest: isBoundToBody(request, claim.value.operationId) ? digestOf(body) : undefined,
         timeoutMs,
         isAbandoned,

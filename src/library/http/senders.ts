@@ -60,8 +60,7 @@ export class Senders {
       if (proven.value !== undefined) return ok({ certificate: stated });
       return this.#byCertificate(request, claim, sent);
     };
-    const [own, other] = [OWN_REQUEST, onBehalfOf(stated)];
-    const likely = claim.hops === undefined ? [own] : [other, own];
+    const likely = claim.hops === undefined ? [OWN_REQUEST] : [onBehalfOf(stated), OWN_REQUEST];
     const proven = this.proofs.check(claim, sent[PROOF_HEADER], likely);
     return proven instanceof Promise ? proven.then(judge) : judge(proven);
   }
@@ -81,7 +80,8 @@ export class Senders {
     sent: IncomingHttpHeaders,
   ): Judged | Promise<Judged> {
     const { revocations } = this.#host;
-    const [own, stated] = [certificateOf(request), String(sent[CERTIFICATE_HEADER] ?? "")];
+    const own = certificateOf(request);
+    const stated = String(sent[CERTIFICATE_HEADER] ?? "");
     const stranger = outsider(request, sent, stated === "" ? own : unproven(own + stated, sent));
     const credential = own === "" ? null : this.#credentialOn(request.socket);
     if (!credential || credential.identity.keyspaces?.includes(keyspace) === false)
@@ -98,9 +98,11 @@ export class Senders {
 
   /** The application's own server may trust other authorities than the cluster's. */
   #credentialOn(socket: Socket): Credential | null {
-    const [known, material] = [this.#credentials.get(socket), this.#host.tls?.current];
+    const known = this.#credentials.get(socket);
+    const material = this.#host.tls?.current;
     if (known !== undefined || material === undefined) return known ?? null;
-    const [{ authorities }, nowMs] = [material, Date.now()];
+    const { authorities } = material;
+    const nowMs = Date.now();
     const presented = presentedOn(socket, material, nowMs);
     const isOurs =
       !("cause" in presented) &&

@@ -83,7 +83,9 @@ export class CallerSecret {
     const answer = await client.directory.getCallerSecret({}).catch((error: unknown) => {
       if (!(error instanceof CoordinationError)) throw error;
     });
-    [this.#asking, this.#waiting, this.#endedAtMs] = [undefined, undefined, clock.nowMs()];
+    this.#asking = undefined;
+    this.#waiting = undefined;
+    this.#endedAtMs = clock.nowMs();
     if (answer === undefined || (this.#generation >= 0 && !hasSecret(answer))) return;
     this.#latest = answer;
     this.#byKeyspace.clear();
