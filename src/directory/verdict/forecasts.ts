@@ -8,7 +8,8 @@ import { diskSpaceText, isDiskLow, MIB } from "../../common/base/room.ts";
 import { durationToText } from "../../common/base/text/duration-text.ts";
 import type { ClusterStatus } from "../../common/wire/api.ts";
 import type { CertificateEnd, ResourceUsage } from "../../common/wire/rpcs/cluster/status.ts";
-import { type Finding, SERVER_SUBJECT } from "./problems.ts";
+import type { Finding } from "./problems.ts";
+import { SERVER_SUBJECT } from "./words/phrases.ts";
 
 const FULL_PERCENT = 90;
 /** V8 gives up before its limit, when collections free too little of a heap that is this full. */

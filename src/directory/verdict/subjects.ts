@@ -5,7 +5,8 @@
 
 import { ROOT_GROUP } from "../../common/base/brands.ts";
 import type { Problem } from "../../common/wire/api.ts";
-import { type ProblemKind, SERVER_SUBJECT } from "./problems.ts";
+import type { ProblemKind } from "./problems.ts";
+import { SERVER_SUBJECT } from "./words/phrases.ts";
 
 const NODE_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
   "certificateExpiring",

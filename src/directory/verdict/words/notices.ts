@@ -1,0 +1,70 @@
+/** Forecasts, and other things that harm no request yet. */
+
+import { commandLine } from "../../../common/base/text/command-line.ts";
+import { processName, SERVER_SUBJECT, type Words } from "./phrases.ts";
+
+export type Notice =
+  | "certificateExpiring"
+  | "descriptorsLow"
+  | "memoryLow"
+  | "cpuLow"
+  | "headroomLow"
+  | "nodeIdle"
+  | "keyspaceIdle"
+  | "serverListDiffers"
+  | "shardUnchecked"
+  | "serverNotDialled";
+
+export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
+  certificateExpiring: ({ subject }) => [
+    "notice",
+    `the certificate of ${processName(subject)} is near its end`,
+    "replace its certificate and key files, which needs no restart" +
+      (subject.startsWith(SERVER_SUBJECT) ? "" : "; this notice then ends within an hour"),
+  ],
+  descriptorsLow: ({ subject }) => [
+    "notice",
+    `server ${subject} is running out of file descriptors`,
+    "look for a client that leaks connections, or restart it with a higher `ulimit -n`",
+  ],
+  memoryLow: ({ subject }) => [
+    "notice",
+    `server ${subject} is running out of memory`,
+    "raise the memory limit of its container or unit",
+  ],
+  cpuLow: ({ subject }) => [
+    "notice",
+    `server ${subject} has too little CPU to spare for a failover`,
+    "give every server more CPU, or lengthen the leases",
+  ],
+  headroomLow: ({ keyspace, subject }) => [
+    "notice",
+    `keyspace ${keyspace}: too little headroom for its ${subject}`,
+    `add storage nodes${subject === "data" ? " or disk space" : ""} before one is lost`,
+  ],
+  nodeIdle: ({ subject }) => [
+    "notice",
+    `node ${subject} is drained and idle`,
+    `run \`${commandLine("node undrain", [subject])}\` if it should serve again`,
+  ],
+  keyspaceIdle: ({ subject }) => [
+    "notice",
+    `keyspace ${subject} is not served`,
+    "start a storage node when you need it again",
+  ],
+  serverListDiffers: () => [
+    "notice",
+    "cluster.servers differs from the membership",
+    "see `cadastre cluster members`",
+  ],
+  shardUnchecked: ({ subject }) => [
+    "notice",
+    `shard ${subject} is not checked`,
+    "finish the upgrade, or ask a server that holds the shard",
+  ],
+  serverNotDialled: ({ subject }) => [
+    "notice",
+    `server ${subject} runs, but cannot be dialled from here`,
+    "if clients run here, check their way to that address",
+  ],
+};
