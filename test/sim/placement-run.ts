@@ -3,7 +3,7 @@
  * last, and then required to come to rest (property 30).
  */
 
-import { READINESS_TUNING } from "../../src/directory/balancer/observe/readiness/fitness.ts";
+import { STEP_WAITS } from "../../src/directory/balancer/observe/setbacks.ts";
 import { TUNING } from "../../src/directory/balancer/tuning.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Healed } from "./properties/healing.ts";
@@ -56,7 +56,7 @@ export class PlacementRun {
     const keyspaceId = shardOracle.keyspaceIds.get(AUTO) ?? 0;
     const isTried = (): boolean => !placement.awaitsTrial(shardOracle.shard.state, keyspaceId);
     if (!isTried()) {
-      await this.#world.runUntil(clock.nowMs() + READINESS_TUNING.trialMsMax, isTried);
+      await this.#world.runUntil(clock.nowMs() + STEP_WAITS.sickTrial.maxMs, isTried);
       await this.#untilRest();
     }
     placement.checkEven(shardOracle.shard.state, keyspaceId);

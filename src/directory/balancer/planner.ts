@@ -98,8 +98,8 @@ export class Planner {
       this.#moversSeenAtMs = source.nowMs;
       this.observations.noteAway(source, (nodeId) => isAway(source, nodeId));
       this.observations.attempts.prune(source.shard);
-      this.observations.backoffs.observe(source.shard);
     }
+    this.observations.failedMoves.observe(source.shard);
     this.#readiness.observe(source);
   }
 

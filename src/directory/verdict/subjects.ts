@@ -12,6 +12,7 @@ const NODE_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
   "certificateExpiring",
   "copyAwaited",
   "diskLow",
+  "drainBlocked",
   "flushFails",
   "foreignData",
   "nodeCrashing",

@@ -1,4 +1,4 @@
-// Moves that cannot converge are tried less and less often, and the operator is told so.
+// Moves that fail are tried less and less often, and the operator is told so.
 import { expect, test } from "vitest";
 import { there } from "../../there.ts";
 import { Movers } from "./movers.ts";
@@ -29,11 +29,11 @@ test("a drain that cannot converge waits twice as long each time, and ends once 
   const { operator } = movers;
   await operator.must("node drain a");
   await operator.wait(390_000);
-  // Six attempts of 31 s, and the 124 s between them, are followed by 128 s of waiting.
-  expect(await abortedCount(movers)).toBe(6);
+  // Seven attempts of 31 s, and the 126 s between them, are followed by 128 s of waiting.
+  expect(await abortedCount(movers)).toBe(7);
   const { rangeId } = there((await operator.ranges("kv"))[0]);
   expect(await operator.must(`explain range ${rangeId}`)).toMatch(
-    /a is draining; after 6 moves that could not converge, the next waits \d+s more/,
+    /a is draining; after 7 moves that failed, the next waits \d+s more/,
   );
   expect((await operator.run("status")).stdout).toContain("keyspace kv: 1 move stuck");
   movers.slow = undefined;
@@ -56,11 +56,37 @@ test("the problem ends with the drain, and a split ends the wait", async () => {
   expect([movers.admitting("k"), movers.admitting("z")]).toEqual([["b"], ["b"]]);
 });
 
-test("moves that fail for another reason are tried again after 2 s", async () => {
+test("moves that fail for another reason wait too, but not for a new process", async () => {
   const movers = await cluster(() => ({ event: "failed", why: "b does not answer" }));
-  await movers.operator.must("node drain a");
-  await movers.operator.wait(40_000);
-  expect(await abortedCount(movers)).toBeGreaterThanOrEqual(10);
+  const { operator } = movers;
+  await operator.must("node drain a");
+  await operator.wait(140_000);
+  expect(await abortedCount(movers)).toBe(7);
+  expect((await operator.run("status")).stdout).toMatch(/7 in a row, the next waits up to \d+s/);
+  movers.slow = undefined;
+  await movers.start("b");
+  await operator.wait(15_000);
+  expect(movers.admitting("k")).toEqual(["b"]);
+});
+
+test("balancing sends a node whose copies fail ever fewer, and says so", async () => {
+  const movers = new Movers();
+  const { operator } = movers;
+  await movers.start("a");
+  await operator.must("keyspace create kv --placement auto --data local --kind hash --partitions 200");
+  await operator.wait(10_000);
+  movers.slow = () => ({ event: "failed", why: "b does not answer" });
+  await movers.start("b");
+  await operator.wait(300_000);
+  const count = await abortedCount(movers);
+  await operator.wait(200_000);
+  expect(await abortedCount(movers)).toBe(count);
+  expect(count).toBeLessThan(60);
+  expect((await operator.run("status")).stdout).toContain("copies to b keep failing");
+  const { rangeId } = there((await operator.ranges("kv")).at(-1));
+  expect(await operator.must(`explain range ${rangeId}`)).toMatch(
+    /after 8 moves that failed .* balancing sends b nothing for \d+s more/,
+  );
 });
 
 test("a repair waits too, but not once its range refuses writes", async () => {
@@ -71,8 +97,8 @@ test("a repair waits too, but not once its range refuses writes", async () => {
   await operator.wait(10_000);
   movers.slow = OUTRUN;
   await movers.start("c");
-  await operator.wait(230_000);
-  expect(await abortedCount(movers)).toBe(5);
+  await operator.wait(255_000);
+  expect(await abortedCount(movers)).toBe(6);
   movers.slow = undefined;
   await operator.wait(5_000);
   expect(await operator.must("move list --unfinished")).toBe("No moves.\n");

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import type { JoinOptions, KeyspaceOptions } from "../../../src/index.ts";
 import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
+import { STEP_WAITS } from "../../../src/directory/balancer/observe/setbacks.ts";
 import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
 import { LEASE_MS, World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";
@@ -185,7 +186,7 @@ test("a node that restarts at once keeps its ranges twice, and loses them the th
   }
   expect([...counts, world.servedCount]).toEqual([6, 6, 0, 12]);
   expect(await world.problems()).toEqual(["nodeCrashing b"]);
-  await world.pass(BLAME_TUNING.trialMs + 2_000);
+  await world.pass(STEP_WAITS.crashTrial.firstMs + 2_000);
   expect(world.node("b").ranges()).toHaveLength(1);
   await world.until(() => world.node("b").ranges().length === 6);
 });

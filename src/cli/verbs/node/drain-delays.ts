@@ -1,7 +1,6 @@
 // Tells the operator of `node drain --wait` why the drain stands still while a range waits for its
-// next move, because its earlier moves could not converge.
+// next move, because its earlier moves have failed.
 import type { Revision } from "../../../common/base/brands.ts";
-import { CANNOT_CONVERGE } from "../../../common/base/text/convergence.ts";
 import type { Move } from "../../../common/wire/api.ts";
 import { asCoordinationError } from "../../../library/client/errors.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";
@@ -43,7 +42,7 @@ async function lastFailures(client: Client, call: CallOptions, nodeId: string): 
     do {
       const { hasMore, moves } = await client.moves.listMoves({ group, afterMoveId }, call);
       for (const move of moves) {
-        const isFailure = move.fromNodeId === nodeId && move.reason.includes(CANNOT_CONVERGE);
+        const isFailure = move.fromNodeId === nodeId && move.step === "aborted";
         if (isFailure) byRange.set(move.rangeId, move);
       }
       afterMoveId = hasMore ? moves.at(-1)?.moveId : undefined;

@@ -7,7 +7,8 @@ import type { Draft } from "./draft.ts";
 import { fitnessOf, fittest } from "../view/rules/ready-nodes.ts";
 import type { NodeView } from "../view/cluster.ts";
 import { awaitedIds, hasSender, mayReceive, preferredTargets } from "../view/rules/copy-targets.ts";
-import { type CopiedKeyspace, type CopiedRange, COPY_TUNING } from "../view/copies.ts";
+import { moveWaitMs } from "../view/rules/move-waits.ts";
+import type { CopiedKeyspace, CopiedRange } from "../view/copies.ts";
 
 /** The time between searches for a better balance, once one has found nothing. */
 const BALANCE_EVERY_MS = 1_000;
@@ -47,7 +48,7 @@ export function moveToBest(
     isOwners && keyspace.copyCount === 1
       ? draft.lightest(keyspace.view, range, best, draft.copyShares)
       : draft.copyShares.lightest(keyspace.view, best);
-  return to && !hasJustFailed(range, cause) ? moveTo(draft, keyspace, intent, to) : "stays";
+  return to && moveWaitMs(range, to) === 0 ? moveTo(draft, keyspace, intent, to) : "stays";
 }
 
 export function moveTo(
@@ -72,11 +73,6 @@ export function isIdle(draft: Draft, range: CopiedRange, cause?: MoveCause): boo
   if (askedForId !== undefined && cause !== "repair") return false;
   const isCopying = move !== undefined && move.step !== "settle" && move.step !== "cleanup";
   return isAccepted && successorId === undefined && !isCopying && !draft.budget.hasStep(rangeId);
-}
-
-export function hasJustFailed({ aborted, backoff }: CopiedRange, cause: MoveCause): boolean {
-  const waitMs = cause === "balance" ? COPY_TUNING.balanceRetryMs : COPY_TUNING.retryMs;
-  return backoff !== undefined || (aborted !== undefined && aborted.agoMs < waitMs);
 }
 
 /** How long a policy that balances local data rests after this round. */

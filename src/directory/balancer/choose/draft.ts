@@ -43,12 +43,7 @@ export interface Return {
   readonly to: NodeView;
 }
 
-const NO_COPIES = {
-  keyspaces: [],
-  active: [],
-  zones: new Map(),
-  failedTargetIds: new Set<string>(),
-};
+const NO_COPIES = { keyspaces: [], active: [], zones: new Map() };
 /** Hand-overs that one plan counts as made although they have to wait. */
 const DEFERRED_MAX = 4_000;
 

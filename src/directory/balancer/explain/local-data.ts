@@ -7,6 +7,8 @@ import { waitingFor } from "../../machine/shard/moves/records.ts";
 import { explainReadiness } from "./sickness.ts";
 import { isMerelySlow, isTooOld, obstacleOf, ruleAgainst } from "../view/rules/eligibility.ts";
 import { type Repair, repairsOf, workingIds } from "../view/rules/missing-copies.ts";
+import { balanceWaitMs, moveWaitMs, targetWaitMs } from "../view/rules/move-waits.ts";
+import type { Row } from "../observe/setbacks.ts";
 import { hasRoomForAny, ROOM_REMEDY } from "../view/rules/room.ts";
 import {
   awaitedIds,
@@ -16,6 +18,7 @@ import {
   lackOfRoomText,
   mayReceive,
   moverMismatch,
+  preferredTargets,
   receivers,
   refugesOf,
 } from "../view/rules/copy-targets.ts";
@@ -66,13 +69,13 @@ function explainNextStep(
     const refuges = refugesOf(copies, view, range, receivers(copies, view));
     return explainReadiness(view, range, [...heirsOf(copies, view, range), ...refuges]);
   }
-  const judge = (why: string, reason: string, fromNodeId?: string): Explanation =>
-    hasTarget(copies, keyspace, range, fromNodeId)
-      ? explainNextCopy(range, why, reason)
-      : {
-          reason: "noLegalTarget",
-          message: `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`,
-        };
+  const judge = (why: string, reason: string, fromNodeId?: string): Explanation => {
+    const legal = receivers(copies, view).filter((to) => mayReceive(copies, range, to, fromNodeId));
+    if (legal.length > 0)
+      return explainNextCopy(range, preferredTargets(copies, range, legal), { why, reason });
+    const message = `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`;
+    return { reason: "noLegalTarget", message };
+  };
   const keepsOneCopy = copies.cluster.nodes.get(ownerId ?? "")?.usesOwnTool === true;
   if (keepsOneCopy && copyCount > 1)
     return { reason: "noLegalTarget", message: oneCopyText(ownerId) };
@@ -120,19 +123,41 @@ function oneCopyText(ownerId: string | undefined): string {
 }
 
 function explainNextCopy(
-  { aborted, backoff }: CopiedRange,
-  why: string,
-  reason: string,
+  range: CopiedRange,
+  targets: readonly NodeView[],
+  { reason, why }: Record<"reason" | "why", string>,
 ): Explanation {
-  const last = aborted === undefined ? "" : `; its last move was aborted: ${aborted.move.reason}`;
-  if (backoff === undefined)
+  const { aborted } = range;
+  const last = aborted ? `; its last move was aborted: ${aborted.facts.move.reason}` : "";
+  const waitMs = Math.min(...targets.map((to) => moveWaitMs(range, to)));
+  if (aborted === undefined || waitMs === 0)
     return { reason, message: `${why}, so a copy is about to be made${last}` };
-  const moves = backoff.failureCount === 1 ? "a move" : `${backoff.failureCount} moves`;
-  const wait = `the next waits ${secondsText(backoff.waitMs)} more`;
+  const wait = `the next waits ${secondsText(waitMs)} more`;
   return {
     reason: "retryDelayed",
-    message: `${why}; after ${moves} that could not converge, ${wait}${last}`,
+    message: `${why}; after ${failedText(aborted)}, ${wait}${last}`,
   };
+}
+
+function failedText({ count }: Row): string {
+  return `${count === 1 ? "a move" : `${count} moves`} that failed`;
+}
+
+/** Why earlier moves keep balancing from moving the range; undefined: they do not. */
+export function balanceSetbackText(copies: CopiesView, range: CopiedRange): string | undefined {
+  const { aborted } = range;
+  if (aborted !== undefined && balanceWaitMs(range) > 0) {
+    const wait = `balancing leaves it alone for ${secondsText(balanceWaitMs(range))} more`;
+    return `after ${failedText(aborted)} (${aborted.facts.move.reason}), ${wait}`;
+  }
+  for (const node of copies.cluster.nodes.values()) {
+    const toNode = copies.abortedTo?.(node.nodeId);
+    const waitMs = targetWaitMs(copies, node);
+    if (toNode === undefined || waitMs === 0) continue;
+    const wait = `balancing sends ${node.nodeId} nothing for ${secondsText(waitMs)} more`;
+    return `after ${failedText(toNode)} (${toNode.facts.reason}), ${wait}`;
+  }
+  return undefined;
 }
 
 export function secondsText(ms: number): string {
@@ -187,7 +212,8 @@ export function drainCounts(
   return counts;
 }
 
-function blockedText(
+/** Why no node can take the copy, and after a semicolon the remedy. */
+export function blockedText(
   copies: CopiesView,
   keyspace: CopiedKeyspace,
   range: CopiedRange,

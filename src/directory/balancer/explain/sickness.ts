@@ -5,6 +5,7 @@
 import type { KeyspaceView, NodeView, RangeView } from "../view/cluster.ts";
 import { fitnessOf, Intake, rescueInMs, takesShare } from "../view/rules/ready-nodes.ts";
 import { READINESS_TUNING as TUNING } from "../observe/readiness/fitness.ts";
+import { triesText } from "../observe/setbacks.ts";
 
 /** Why nothing more is handed over to the node now; undefined: it has room. */
 export function unfitText(keyspace: KeyspaceView, node: NodeView): string | undefined {
@@ -69,10 +70,11 @@ export function explainReadiness(
     const message = `${ownerId} has not accepted it for ${seconds(range.ageMs)}`;
     return { reason: "preparing", message };
   }
-  const { earlierCount, forMs, isSlow, why } = failure;
+  const { earlierCount, forMs, isSlow, overdueCount = 0, why } = failure;
   if (isSlow) {
     const rule = "it moves only if it takes far longer than other loads";
-    const message = `${ownerId} is slow to prepare it (${why}); ${rule}`;
+    const tries = overdueCount === 0 ? "" : `; ${triesText(overdueCount)}`;
+    const message = `${ownerId} is slow to prepare it (${why}); ${rule}${tries}`;
     return { reason: "preparing", message };
   }
   const say = (next: string) => ({

@@ -11,8 +11,8 @@ import type { ShardEvent } from "../../machine/shard/events.ts";
 import { Blame } from "./blame/blame.ts";
 import { Returns } from "./blame/returns.ts";
 import { Attempts } from "./attempts.ts";
-import { Backoffs } from "./backoffs.ts";
 import { CheckInReports } from "./check-ins.ts";
+import { FailedMoves } from "./failed-moves.ts";
 import { TUNING } from "../tuning.ts";
 import { Homes } from "./homes.ts";
 import { MisplacedGrants } from "./misplaced.ts";
@@ -36,7 +36,7 @@ interface AwaitedCopies {
 
 export class Observations {
   readonly attempts: Attempts = new Attempts();
-  readonly backoffs: Backoffs = new Backoffs();
+  readonly failedMoves: FailedMoves = new FailedMoves();
   readonly processes: Processes = new Processes();
   readonly blame: Blame = new Blame(this.processes.runs, (at, nowMs) => this.ageMs(at, nowMs));
   readonly homes: Homes = new Homes();

@@ -3,7 +3,11 @@
  */
 
 import type { MoveRecord } from "../../machine/shard/moves/records.ts";
+import type { AbortedMoves } from "../observe/failed-moves.ts";
+import type { Setback } from "../observe/setbacks.ts";
 import type { ClusterView, KeyspaceView, RangeView } from "./cluster.ts";
+
+export type Past<Facts> = Setback<Facts> & { readonly agoMs: number };
 
 export interface CopiedRange extends RangeView {
   /** The nodes that have an in-sync copy, the owner included. */
@@ -16,10 +20,8 @@ export interface CopiedRange extends RangeView {
   readonly move: MoveRecord | undefined;
   /** Nodes that still have the data of a copy that was removed. */
   readonly retiredIds: readonly string[];
-  /** Its latest move, if that was aborted. */
-  readonly aborted: { readonly move: MoveRecord; readonly agoMs: number } | undefined;
-  /** Set while its next move waits, because so many could not converge. */
-  readonly backoff?: { readonly failureCount: number; readonly waitMs: number } | undefined;
+  /** Set if its latest moves were aborted. */
+  readonly aborted: (Past<AbortedMoves> & { readonly isUrgent: boolean }) | undefined;
   /** How long ago one of `retiredIds` lost its copy; Infinity: it never had a complete one. */
   lostMsAt(nodeId: string): number;
   /** Whether the node is deleting some of the range's keys, and so cannot receive them. */
@@ -67,15 +69,12 @@ export interface CopiesView {
   /** By node id. */
   readonly zones: ReadonlyMap<string, string>;
   readonly active: readonly MoveRecord[];
-  /** Nodes to which a move was aborted within `balanceRetryMs`. */
-  readonly failedTargetIds: ReadonlySet<string>;
+  /** Returns undefined unless the latest moves to the node were aborted. */
+  abortedTo?(nodeId: string): Past<MoveRecord> | undefined;
   withCopies?(range: RangeView): CopiedRange;
 }
 
 export const COPY_TUNING = {
-  /** How long a range is left alone after its move was aborted. */
-  retryMs: 2_000,
-  balanceRetryMs: 600_000,
   /** How long a range waits for an intended replica to start, before another node stands in. */
   intendedWaitMs: 300_000,
   /** After so many copies that may go nowhere, balancing turns to the next node. */

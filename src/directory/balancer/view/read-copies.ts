@@ -15,7 +15,7 @@ import type { ClusterView, KeyspaceView, RangeView } from "./cluster.ts";
 import { TUNING } from "../tuning.ts";
 import { clusterView, rangeView, type ViewSource } from "./read-cluster.ts";
 import { isUsable } from "./rules/missing-copies.ts";
-import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./copies.ts";
+import { type CopiedKeyspace, type CopiedRange, type CopiesView } from "./copies.ts";
 import { isBelowMinInSync } from "./rules/urgency.ts";
 
 export interface LiveCopiesView extends CopiesView {
@@ -46,15 +46,14 @@ export function copiesView(
   const cluster = clusterView(source, local);
   const ranges = new Ranges(source, cluster);
   const zones = new Map([...shard.moves.movers.entries()].map(([id, { zone }]) => [id, zone]));
-  const sinceMs = source.logTimeMs - COPY_TUNING.balanceRetryMs;
-  const failed = shard.moves.finished
-    .toValues()
-    .filter(({ step, untilMs }) => step === "aborted" && untilMs > sinceMs);
   return {
     cluster,
     zones,
     active,
-    failedTargetIds: new Set(failed.map(({ toNodeId }) => toNodeId)),
+    abortedTo(nodeId) {
+      const setback = source.observations.failedMoves.byTarget.of(nodeId);
+      return setback && { ...setback, agoMs: source.logTimeMs - setback.atMs };
+    },
     keyspaces: local.map((keyspace, at) => {
       const moves = active.filter((move) => move.keyspaceId === keyspace.terms.keyspaceId);
       return ranges.keyspaceOf(keyspace, cluster.keyspaces[at] as KeyspaceView, moves);
@@ -67,14 +66,10 @@ export function copiesView(
 class Ranges {
   readonly #source: ViewSource;
   readonly #cluster: ClusterView;
-  /** By range id. */
-  readonly #lastMoves: ReadonlyMap<string, MoveRecord>;
 
   constructor(source: ViewSource, cluster: ClusterView) {
     this.#cluster = cluster;
     this.#source = source;
-    const finished = source.shard.moves.finished.toValues();
-    this.#lastMoves = new Map(finished.map((move) => [move.rangeId, move]));
   }
 
   keyspaceOf(keyspace: Keyspace, view: KeyspaceView, moves: readonly MoveRecord[]): CopiedKeyspace {
@@ -116,7 +111,6 @@ class Ranges {
   of(range: RangeView): CopiedRange {
     const { logTimeMs, observations, shard } = this.#source;
     const { inSyncIds = [], ownerId, rangeId } = range;
-    const last = this.#lastMoves.get(rangeId);
     const { record } = defined(shard.rangesById.get(rangeId), "the range was just read");
     return {
       ...range,
@@ -125,9 +119,7 @@ class Ranges {
       intendedIds: record.intendedReplicas ?? [],
       move: shard.moves.of(rangeId),
       retiredIds: shard.moves.retired.get(rangeId)?.map(({ nodeId }) => nodeId) ?? [],
-      aborted:
-        last?.step === "aborted" ? { move: last, agoMs: logTimeMs - last.untilMs } : undefined,
-      backoff: this.#backoffOf(range, record),
+      aborted: this.#abortedOf(range, record),
       lostMsAt: (nodeId) => logTimeMs - observations.attempts.lostAtMs(shard, rangeId, nodeId),
       isDeletedAt: (nodeId) => isDeleting(shard, record, nodeId),
       isBelowMinInSync: () => isBelowMinInSync(this.#source, record),
@@ -135,12 +127,12 @@ class Ranges {
   }
 
   /** A range that takes no writes cannot outrun its copy, and needs it at once. */
-  #backoffOf({ failure }: RangeView, record: RangeRecord): CopiedRange["backoff"] {
+  #abortedOf({ failure }: RangeView, record: RangeRecord): CopiedRange["aborted"] {
     const { logTimeMs, observations } = this.#source;
-    const backoff = observations.backoffs.of(record);
-    if (backoff === undefined || backoff.retryAtMs <= logTimeMs) return undefined;
-    if (failure !== undefined || isBelowMinInSync(this.#source, record)) return undefined;
-    return { failureCount: backoff.failureCount, waitMs: backoff.retryAtMs - logTimeMs };
+    const setback = observations.failedMoves.of(record);
+    if (setback === undefined) return undefined;
+    const isUrgent = failure !== undefined || isBelowMinInSync(this.#source, record);
+    return { ...setback, agoMs: logTimeMs - setback.atMs, isUrgent };
   }
 
   *#damaged(

@@ -1,7 +1,7 @@
 /** Forecasts, and other things that harm no request yet. */
 
 import { commandLine } from "../../../common/base/text/command-line.ts";
-import { processName, SERVER_SUBJECT, type Words } from "./phrases.ts";
+import { counted, processName, SERVER_SUBJECT, type Words } from "./phrases.ts";
 
 export type Notice =
   | "certificateExpiring"
@@ -9,6 +9,9 @@ export type Notice =
   | "memoryLow"
   | "cpuLow"
   | "headroomLow"
+  | "drainBlocked"
+  | "rangeHot"
+  | "rangesUngranted"
   | "nodeIdle"
   | "keyspaceIdle"
   | "serverListDiffers"
@@ -41,6 +44,21 @@ export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
     "notice",
     `keyspace ${keyspace}: too little headroom for its ${subject}`,
     `add storage nodes${subject === "data" ? " or disk space" : ""} before one is lost`,
+  ],
+  drainBlocked: ({ count, keyspace, subject }) => [
+    "notice",
+    `node ${subject} keeps ${counted(count, "range")} of ${keyspace} that no other node may take`,
+    "start another storage node",
+  ],
+  rangeHot: ({ count, subject }) => [
+    "notice",
+    `keyspace ${subject}: splitting cannot spread ${counted(count, "range")}`,
+    "change the keys, or give the range a larger node",
+  ],
+  rangesUngranted: ({ count, subject }) => [
+    "notice",
+    `keyspace ${subject}: no grant for ${counted(count, "range")}`,
+    "grant them when they are needed",
   ],
   nodeIdle: ({ subject }) => [
     "notice",

@@ -66,6 +66,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   readonly losing: PendingLosses = new PendingLosses();
   readonly #parts: RangeTableParts;
   readonly #handOverParts: HandOverParts;
+  readonly #lost = new WeakSet<LeasedRange>();
   #stopping: Promise<void> | undefined;
 
   constructor(parts: RangeTableParts) {
@@ -221,7 +222,9 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       if (isBlocked) this.#setFailure(entry, range, HUNG_BEFORE);
       for (const one of earlier) await one;
       if (isBlocked) this.#setFailure(entry, range, undefined);
-      return stopped.aborted || this.isClosing ? "skipped" : this.#prepare(entry, range);
+      // A load for a lease that has ended meanwhile would only hold up the next one.
+      const isOver = earlier.length > 1 && this.#lost.has(range);
+      return isOver || stopped.aborted || this.isClosing ? "skipped" : this.#prepare(entry, range);
     });
   }
 
@@ -294,6 +297,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const loadingSinceMs = isLoad ? this.unsettled.get(range.rangeId) : undefined;
     this.unsettled.delete(range.rangeId);
     this.#abortSignals(entry);
+    if (preparation !== undefined) this.#lost.add(range);
     const call = async (): Promise<void> => {
       if ((await preparation) === "skipped") return;
       await this.#parts.participants.call({ name: "lost", subject: range, entry });

@@ -3,9 +3,10 @@
  * (laws 26 and 35).
  */
 
-import { hasJustFailed, moveTo, moveToBest, restMs } from "../copy-moves.ts";
+import { moveTo, moveToBest, restMs } from "../copy-moves.ts";
 import { delayLeftMs } from "../../view/rules/missing-copies.ts";
 import { mayReceive, receivers } from "../../view/rules/copy-targets.ts";
+import { balanceWaitMs, targetWaitMs } from "../../view/rules/move-waits.ts";
 import { type CopiedKeyspace, COPY_TUNING } from "../../view/copies.ts";
 import type { Draft } from "../draft.ts";
 import { suitsBalance } from "../../view/rules/ready-nodes.ts";
@@ -33,10 +34,11 @@ export function balanceCopies(draft: Draft): number {
 
 /** Moves replicas that an import did not list to the intended nodes that have started since. */
 function replaceStandIns(draft: Draft, keyspace: CopiedKeyspace): void {
-  // A failure pauses the whole node, because the shard remembers only the last few moves.
   const targets = receivers(draft.copies, keyspace.view).filter(
-    ({ blame, nodeId, upMs }) =>
-      !blame && upMs >= TUNING.settleMs && !draft.copies.failedTargetIds.has(nodeId),
+    (node) =>
+      !node.blame &&
+      node.upMs >= TUNING.settleMs &&
+      targetWaitMs(draft.copies, node, "balanceMove") === 0,
   );
   for (const range of keyspace.withStandIns) {
     if (draft.budget.slots.full("rules") !== undefined || !draft.budget.spend(targets.length))
@@ -61,10 +63,11 @@ function balance(draft: Draft, keyspace: CopiedKeyspace): void {
   );
   // Any move made before a new node may receive might have to be undone.
   if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;
+  const open = steady.filter((to) => targetWaitMs(draft.copies, to) === 0);
   while (draft.budget.spend(2 * steady.length)) {
     const from = draft.copyShares.heaviest(view, [...sources]);
     if (from === undefined) return;
-    const targets = steady.filter((to) => draft.copyShares.gain(view, from, to) === "keyspace");
+    const targets = open.filter((to) => draft.copyShares.gain(view, from, to) === "keyspace");
     const outcome = targets.length === 0 ? "wait" : shed(draft, keyspace, from, targets);
     if (outcome === "wait") return;
     if (outcome === "stuck") sources.delete(from);
@@ -101,7 +104,7 @@ function shed(
       );
     const to = draft.copyShares.lightest(keyspace.view, legal);
     if (to === undefined) illegalCount++;
-    if (to === undefined || hasJustFailed(range, "balance")) continue;
+    if (to === undefined || balanceWaitMs(range) > 0) continue;
     if (draft.budget.slots.full("balance", to.nodeId) !== undefined) return "wait";
     if (owner === from && !draft.budget.intake.hasRoom(keyspace.view, to)) return "wait";
     const intent = { cause: "balance", range, fromNodeId: nodeId } as const;

@@ -13,7 +13,7 @@ import { compareStrings } from "../../../../common/base/collections/ordered-map.
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type { RangeRecord } from "../../../machine/shard/types.ts";
 import { type Ending, type Moment, type Run, servedMs, sessionOf } from "../processes.ts";
-import { READINESS_TUNING } from "../readiness/fitness.ts";
+import { STEP_WAITS, waitByAge } from "../setbacks.ts";
 import { Cases, type Crash, type Present } from "./cases.ts";
 import { FailedRanges } from "./failed-ranges.ts";
 import { byService, type Deploy, Services, servicesOf } from "./services.ts";
@@ -179,7 +179,7 @@ export class Blame {
       const isOver =
         run === undefined
           ? agoMs > TUNING.runMs
-          : servedMs(run) > TUNING.runMs || agoMs > TUNING.trialMsMax + 2 * TUNING.runMs;
+          : servedMs(run) > TUNING.runMs || agoMs > STEP_WAITS.crashTrial.maxMs + 2 * TUNING.runMs;
       if (isOver) this.#records.delete(nodeId);
     }
   }
@@ -241,6 +241,5 @@ function presentAt(
 /** A process that keeps losing its leases is tried ever more rarely, until it is restarted. */
 function agedDelayMs({ atMs, process }: Crash, { incarnation }: Run): number {
   if (process?.incarnation !== incarnation) return 0;
-  const { trialAgeMsMax, trialAgeShare } = READINESS_TUNING;
-  return trialAgeShare * Math.min(atMs - process.sinceMs, trialAgeMsMax);
+  return waitByAge(atMs - process.sinceMs);
 }

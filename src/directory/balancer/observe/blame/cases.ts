@@ -12,6 +12,7 @@ import type { Revision } from "../../../../common/base/brands.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import type { Moment, Run } from "../processes.ts";
 import type { Deploy } from "./services.ts";
+import { STEP_WAITS } from "../setbacks.ts";
 import { type Suspects, trialDelayMs, BLAME_TUNING as TUNING } from "./suspects.ts";
 
 /** A case is remembered for so long after it has last had a suspect, or else after its crash. */
@@ -273,7 +274,7 @@ function waitsOf(one: Case, half: number, sight: Sight): Waits {
   // The more nodes they have crashed, the longer those take to restart.
   const sureMs = TUNING.patienceMs * (1 + half) * 2 ** (one.crashCount - TUNING.crashCount);
   const isSure = one.hasWitness && (deploy.cleanStopAtMs < one.triedAtMs || doublings > 0);
-  const hostlessMs = isSure ? Math.min(TUNING.trialMsMax, sureMs) : patienceMs;
+  const hostlessMs = isSure ? Math.min(STEP_WAITS.crashTrial.maxMs, sureMs) : patienceMs;
   return {
     parkedMs: Math.max(0, parkedUntilMs - nowMs),
     patienceMs: Math.max(0, dueAtMs + patienceMs - nowMs),

@@ -13,6 +13,7 @@ import {
   READINESS_TUNING as TUNING,
   type Unready,
 } from "../readiness/fitness.ts";
+import { STEP_WAITS, waitAfter, waitByAge } from "../setbacks.ts";
 
 export interface Failing extends Unready {
   readonly sinceMs: number;
@@ -48,7 +49,7 @@ export class Condition {
   readonly #paused = new Map<string, { readonly forMs: number; readonly atMs: number }>();
   #heldCount = 0;
   #preparingCount = 0;
-  #delayMs = 0;
+  #setbackCount = 0;
   #failedAtMs = -Infinity;
   /** When the first of the trials that have failed in a row was planned. */
   #trialsSinceMs = -Infinity;
@@ -196,7 +197,7 @@ export class Condition {
     for (const { rangeId, sinceMs } of recovered.filter(({ isSlow }) => !isSlow)) {
       this.#steadyAtMs = nowMs + TUNING.recoveryMs;
       this.#paused.set(rangeId, {
-        forMs: Math.min(TUNING.unreadyMs, nowMs - sinceMs),
+        forMs: Math.min(STEP_WAITS.rescue.firstMs, nowMs - sinceMs),
         atMs: nowMs,
       });
     }
@@ -276,15 +277,12 @@ export class Condition {
     const hasBeenWell = this.sickness.sinceMs > this.#failedAtMs;
     // A node that fails again soon after it has passed a trial goes on where it stopped.
     if (this.sickness.sinceMs - this.#lastTrialAtMs > TUNING.memoryMs) this.#trialsSinceMs = nowMs;
-    // Ranges that leave in several batches are one failure, and do not double the delay.
-    if (hasBeenWell && agoMs > TUNING.memoryMs) this.#delayMs = TUNING.trialMs;
-    else if (agoMs >= this.#delayMs) this.#delayMs = Math.min(TUNING.trialMsMax, 2 * this.#delayMs);
+    // Ranges that leave in several batches are one setback.
+    if (hasBeenWell && agoMs > TUNING.memoryMs) this.#setbackCount = 1;
+    else if (agoMs >= waitAfter("sickTrial", { count: this.#setbackCount })) this.#setbackCount++;
     this.#failedAtMs = nowMs;
-    // A node that stays sick is tried ever more rarely, but a short fault costs it little time.
-    const ageMs = Math.min(nowMs - this.#trialsSinceMs, TUNING.trialAgeMsMax);
-    const forCostMs = Math.min(Math.max(TUNING.memoryMs, ageMs), TUNING.trialCostFactor * costMs);
-    this.sickness.trialAtMs =
-      nowMs + Math.max(this.#delayMs, forCostMs, TUNING.trialAgeShare * ageMs);
+    const row = { count: this.#setbackCount, costMs, ageMs: nowMs - this.#trialsSinceMs };
+    this.sickness.trialAtMs = nowMs + Math.max(waitAfter("sickTrial", row), waitByAge(row.ageMs));
     this.#lastTrialAtMs = this.sickness.trialAtMs;
     this.sickness.trial = undefined;
   }

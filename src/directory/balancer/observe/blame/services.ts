@@ -4,10 +4,10 @@
  */
 
 import { type Run, servedMs } from "../processes.ts";
-import { BLAME_TUNING as TUNING } from "./suspects.ts";
+import { STEP_WAITS } from "../setbacks.ts";
 
 /** No parked range waits so long that an older stop could matter to it. */
-const STOP_MEMORY_MS = 3 * TUNING.trialMsMax;
+const STOP_MEMORY_MS = 3 * STEP_WAITS.crashTrial.maxMs;
 
 /** The signs of a deploy among the nodes of some services. */
 export interface Deploy {

@@ -2,6 +2,8 @@
  * The verdicts that crashes lead to, and the times by which they are reached (law 44).
  */
 
+import { waitAfter } from "../setbacks.ts";
+
 /** What a node's own crashes have earned it. */
 export interface NodeBlame {
   /** "sick": it gets ranges only if no other node can. "onTrial": it gets one. */
@@ -52,9 +54,6 @@ export const BLAME_TUNING = {
   provenMs: 20_000,
   /** A crash that comes later after a range's arrival says nothing about its earlier crashes. */
   killMsMax: 120_000,
-  /** The first delay before a blamed node or a parked range is tried again. It doubles. */
-  trialMs: 20_000,
-  trialMsMax: 600_000,
   /** While the release may be at fault, delays stay short, so that a rollback ends the outage. */
   doubtfulTrialMsMax: 30_000,
   /** Suspects wait so long for a member of their own. It outlasts the other half's trial. */
@@ -66,8 +65,8 @@ export const BLAME_TUNING = {
 
 /** The delay before the next trial of a node or a range that has failed so many. */
 export function trialDelayMs(failedCount: number, isDoubtful: boolean): number {
-  const { doubtfulTrialMsMax, trialMs, trialMsMax } = BLAME_TUNING;
-  return Math.min(isDoubtful ? doubtfulTrialMsMax : trialMsMax, trialMs * 2 ** failedCount);
+  const waitMs = waitAfter("crashTrial", { count: failedCount + 1 });
+  return isDoubtful ? Math.min(BLAME_TUNING.doubtfulTrialMsMax, waitMs) : waitMs;
 }
 
 export function crashesText({ crashCount, trialInMs }: NodeBlame): string {

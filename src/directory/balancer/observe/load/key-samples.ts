@@ -1,5 +1,5 @@
 /**
- * What a range's sampled keys say: which are hot, where to split, and whether they only grow.
+ * What a range's sampled keys say: which are hot, where to split, and whether they move on.
  * The result is an estimate, so nothing is concluded from only a few samples.
  */
 
@@ -20,13 +20,13 @@ const SAMPLES_PER_PART = 4;
 const HOT_KEYS_MAX = 10;
 /** A key that was sampled less often may have been sampled by chance. */
 const HOT_HITS_MIN = 3;
-const APPEND_SHARE_MIN = 0.8;
+/** Keys have moved on if this share of the later ones lies beyond the earlier ones' quartile. */
+const MOVED_SHARE_MIN = 0.8;
 
 /** `samples` are in the order of their requests. */
 export function analyzeKeys(samples: readonly KeySample[]): KeyFacts {
   const byKey = new Map<string, { key: Bytes; weight: number; hits: number }>();
-  let [total, newHighs] = [0, 0];
-  let highest: Bytes | undefined;
+  let total = 0;
   for (const { key, weight } of samples) {
     const hex = bytesToHex(key);
     const sum = byKey.get(hex) ?? { key, weight: 0, hits: 0 };
@@ -34,9 +34,6 @@ export function analyzeKeys(samples: readonly KeySample[]): KeyFacts {
     sum.weight += weight;
     sum.hits++;
     total += weight;
-    if (highest !== undefined && compareBytes(key, highest) <= 0) continue;
-    highest = key;
-    newHighs++;
   }
   const keys = [...byKey.values()];
   const isEnough = samples.length >= SAMPLES_MIN;
@@ -48,8 +45,28 @@ export function analyzeKeys(samples: readonly KeySample[]): KeyFacts {
       .map(({ key, weight }) => ({ key, share: weight / total })),
     splitKey: isEnough ? medianKey(keys, total) : undefined,
     splitKeys: isEnough ? quantileKeys(keys, total, samples.length) : [],
-    isAppendOnly: isEnough && newHighs >= APPEND_SHARE_MIN * samples.length,
+    isAppendOnly: isEnough && isEdge(samples),
   };
+}
+
+/**
+ * Whether the requests keep moving to higher keys, or to lower ones, so that any boundary would
+ * soon have them all on one side. It compares thirds of the samples, so writers' clocks may differ
+ * by several seconds.
+ */
+function isEdge(samples: readonly KeySample[]): boolean {
+  const size = Math.floor(samples.length / 3);
+  const [first = [], second = [], third = []] = [0, 1, 2].map((at) =>
+    samples.slice(at * size, (at + 1) * size).map(({ key }) => key),
+  );
+  return [1, -1].some((sign) => hasMoved(first, second, sign) && hasMoved(second, third, sign));
+}
+
+function hasMoved(earlier: readonly Bytes[], later: readonly Bytes[], sign: number): boolean {
+  const sorted = earlier.toSorted((a, b) => sign * compareBytes(a, b));
+  const quartile = sorted[Math.floor(0.75 * sorted.length)] as Bytes;
+  const beyond = later.filter((key) => sign * compareBytes(key, quartile) > 0);
+  return beyond.length >= MOVED_SHARE_MIN * later.length;
 }
 
 /** The hot keys by name, because several can share a position, as in a Redis slot. */

@@ -25,7 +25,7 @@ export interface KeyFacts {
   readonly splitKey: Bytes | undefined;
   /** Ascending. They divide the requests into at most 32 about equal parts. */
   readonly splitKeys: readonly Bytes[];
-  /** Nearly every request is for a key above all earlier ones, so a split would not help. */
+  /** The requests keep moving on to new keys at one end, so a split would not help. */
   readonly isAppendOnly: boolean;
 }
 

@@ -10,6 +10,7 @@ import type { ShardEvent } from "../../../machine/shard/events.ts";
 import type { RangeSet } from "../../../machine/shard/ranges/store/range-set.ts";
 import type { Session } from "../../../machine/shard/state.ts";
 import type { RangeRecord, RangeStatus } from "../../../machine/shard/types.ts";
+import { timeForTry } from "../setbacks.ts";
 import type { Lateness } from "./lateness.ts";
 import type { Source } from "./source.ts";
 import { type LongWait, READINESS_TUNING as TUNING, type Unready } from "./fitness.ts";
@@ -189,7 +190,8 @@ export class Acceptances {
       if (isAccepted(slot.status)) continue;
       const { epoch, rangeId } = slot.record;
       const waitedMs = Math.min(quietMs, observations.ageMs(epoch as number as Revision, nowMs));
-      if (waitedMs < limitMs * 2 ** observations.blame.failures.overdueCount(slot.record)) continue;
+      const tryCount = observations.blame.failures.overdueCount(slot.record);
+      if (waitedMs < timeForTry(limitMs, tryCount)) continue;
       overdue.push({ rangeId, epoch, why: UNACCEPTED, isSlow: false, overdue: "acceptance" });
       if (overdue.length === OVERDUE_MAX) break;
     }

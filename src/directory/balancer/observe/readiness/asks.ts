@@ -8,6 +8,7 @@ import type { Epoch } from "../../../../common/base/brands.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import type { Owner, RangeRecord } from "../../../machine/shard/types.ts";
 import type { MoveReason, Step } from "../../step.ts";
+import { Setbacks } from "../setbacks.ts";
 import { READINESS_TUNING as TUNING, type Report } from "./fitness.ts";
 
 const ASKS_PER_TERM = 2 ** 28;
@@ -48,11 +49,6 @@ export interface Preparation {
   tookMs: number | undefined;
 }
 
-interface PutOff extends Pick<Ask, "epoch" | "keyspaceId"> {
-  readonly delayMs: number;
-  readonly untilMs: number;
-}
-
 export function isOptional({ reason }: Pick<Step, "reason">): boolean {
   return reason === "balance" || reason === "load";
 }
@@ -68,7 +64,7 @@ export class Asks {
   readonly withdrawnAtMs: Map<string, number> = new Map();
   /** By range id: how many targets have died while they loaded it, and when the last one did. */
   readonly deaths: Map<string, { readonly count: number; readonly atMs: number }> = new Map();
-  readonly #putOff = new Map<string, PutOff>();
+  readonly #putOff = new Setbacks<Pick<Ask, "epoch" | "keyspaceId">>("handOver");
   /** By node: when an answer last listed an ask. */
   readonly #listedAtMs = new Map<string, number>();
   /** By target. Asks that have ended since are removed when the list is next read. */
@@ -172,28 +168,27 @@ export class Asks {
 
   /** Ends the ask. Only optional hand-overs wait for the delay. */
   putOff({ epoch, keyspaceId, preparation, rangeId }: Ask, nowMs: number): void {
-    const last = this.#putOff.get(rangeId);
-    const delayMs =
-      last?.epoch === epoch ? Math.min(TUNING.putOffMsMax, 2 * last.delayMs) : TUNING.putOffMs;
+    if (this.#putOff.of(rangeId)?.facts.epoch !== epoch) this.#putOff.clear(rangeId);
     // The next try repeats the target's load.
-    const untilMs = nowMs + Math.max(delayMs, TUNING.trialCostFactor * (preparation?.tookMs ?? 0));
-    this.#putOff.set(rangeId, { epoch, keyspaceId, delayMs, untilMs });
+    this.#putOff.note(rangeId, { epoch, keyspaceId }, nowMs, preparation?.tookMs);
     this.standing.delete(rangeId);
   }
 
   putOffMs({ epoch, rangeId }: RangeRecord, nowMs: number): number | undefined {
-    const last = this.#putOff.get(rangeId);
-    return last?.epoch === epoch ? Math.max(0, last.untilMs - nowMs) : undefined;
+    const last = this.#putOff.of(rangeId);
+    return last?.facts.epoch === epoch ? Math.max(0, last.untilMs - nowMs) : undefined;
   }
 
   countsOf(keyspaceId: number, nowMs: number): Record<"preparing" | "standing" | "putOff", number> {
-    const isOurs = (one: Ask | PutOff): boolean => one.keyspaceId === keyspaceId;
+    const isOurs = (one: Pick<Ask, "keyspaceId">): boolean => one.keyspaceId === keyspaceId;
     const asks = [...this.standing.values()].filter(isOurs);
     const preparing = asks.filter(({ state }) => state === "preparing").length;
     return {
       preparing,
       standing: asks.length - preparing,
-      putOff: [...this.#putOff.values()].filter((one) => isOurs(one) && nowMs < one.untilMs).length,
+      putOff: [...this.#putOff.entries()].filter(
+        ([, one]) => isOurs(one.facts) && nowMs < one.untilMs,
+      ).length,
     };
   }
 
@@ -206,9 +201,7 @@ export class Asks {
     for (const [rangeId, atMs] of this.withdrawnAtMs) {
       if (nowMs - atMs >= WITHDRAWN_MS) this.withdrawnAtMs.delete(rangeId);
     }
-    for (const [rangeId, { untilMs }] of this.#putOff) {
-      if (nowMs - untilMs > TUNING.memoryMs) this.#putOff.delete(rangeId);
-    }
+    this.#putOff.prune(nowMs);
     for (const [nodeId, atMs] of this.#listedAtMs) {
       if (nowMs - atMs > LINGER_MS) this.#listedAtMs.delete(nodeId);
     }

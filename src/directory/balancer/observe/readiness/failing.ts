@@ -35,7 +35,9 @@ export function failingNow(
   const leaving = [...failing.values()].filter(
     ({ rangeId }) => asks.standing.has(rangeId) || shard.rangesById.get(rangeId)?.status.successor,
   );
-  const all = [...leaving, ...named, ...overdue];
+  // A listener that rejects when its signal aborts has still only been too slow.
+  const givenUp = leaving.filter((one) => one.overdue === "load");
+  const all = [...leaving, ...named, ...givenUp, ...overdue];
   return [...new Map(all.map((one) => [one.rangeId, one])).values()];
 }
 

@@ -148,26 +148,19 @@ export interface Failure {
   readonly forMs: number;
   /** How many owners in a row have failed it before this one. */
   readonly earlierCount: number;
+  /** How many earlier tries in a row were given up as overdue. */
+  readonly overdueCount?: number;
 }
 
 export const READINESS_TUNING = {
-  /** A range is moved after failing for so long. Each earlier owner that failed quadruples it. */
-  unreadyMs: 3_000,
-  unreadyMsMax: 120_000,
   /** A fault that hits all nodes shows in all their reports within this time. */
   spreadMs: 2_000,
   /** A node that has recovered gets nothing for so long, because the others may be about to. */
   recoveryMs: 10_000,
   /** Failures that are this old are blamed on their ranges, if the node serves as many others. */
   toleratedMs: 30_000,
-  /** The delay before a sick node's trial, which doubles with each failure. */
-  trialMs: 10_000,
-  trialMsMax: 120_000,
-  /** The delay is also at least so many times as long as the last trial left its range unserved. */
-  trialCostFactor: 15,
-  /** While trials keep failing, the delay is also this share of the time for which they have. */
-  trialAgeShare: 0.25,
-  trialAgeMsMax: 86_400_000,
+  /** A node that has been up for so long without getting a range may have been emptied. */
+  emptyMs: 10_000,
   /** A grant is overdue after this time, and after as many leases. */
   acceptMs: 60_000,
   acceptLeases: 3,
@@ -187,9 +180,6 @@ export const READINESS_TUNING = {
   provenMs: 5_000,
   /** How long it is remembered that a node was sick, or that a range failed on it. */
   memoryMs: 600_000,
-  /** The delay before a hand-over that was put off is asked for again, which doubles. */
-  putOffMs: 2_000,
-  putOffMsMax: 30_000,
   /** The slow start begins with so many ranges at a node that loads them before they come. */
   preparedWindow: 4,
   /** A node says within this time of opening its session whether it does that. */

@@ -100,7 +100,7 @@ export class Readiness {
   #suspectIfEmpty(source: Source, session: Session): void {
     const { nowMs, observations, root, shard } = source;
     const { isDrained, keyspaces } = nodeProfile(root, session.nodeId);
-    const isNew = observations.ageMs(session.openedRevision, nowMs) < TUNING.trialMs;
+    const isNew = observations.ageMs(session.openedRevision, nowMs) < TUNING.emptyMs;
     if (isNew || isDrained || !this.isReporter(source, session.nodeId)) return;
     for (const { ranges, terms, unownedCount } of shard.keyspaces.values()) {
       const isServed = keyspaces.length === 0 || keyspaces.includes(terms.name);
@@ -366,6 +366,7 @@ export class Readiness {
         ...failing,
         forMs: nowMs - failing.sinceMs,
         earlierCount: failures.earlierCount(failing),
+        overdueCount: failures.overdueCount(failing),
       },
       failedOn: failures.failedOn(rangeId, nowMs),
     };

@@ -9,6 +9,7 @@ import { nodeProfile } from "../../../machine/root/state.ts";
 import type { Session } from "../../../machine/shard/state.ts";
 import type { KeyspaceTerms } from "../../../machine/shard/types.ts";
 import type { Condition } from "../blame/condition.ts";
+import { timeForTry, triesText } from "../setbacks.ts";
 import type { Lateness } from "./lateness.ts";
 import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
 import {
@@ -82,10 +83,15 @@ export class ReportedWaits {
         isHandOver ? forMs >= TUNING.closedNamedMs : forMs >= TUNING.namedMs && limitMs < Infinity,
       );
     const unnamedCount = Math.max(0, (counts.waitCount ?? 0) - counts.waits.length);
-    condition.wait = longWaitOf(waits, { unnamedCount, usualMs }, nowMs);
+    const { failures } = source.observations.blame;
+    const explained = waits.map((wait) => {
+      const count = failures.overdueCount(wait);
+      return count === 0 ? wait : { ...wait, why: `${wait.why}; ${triesText(count)}` };
+    });
+    condition.wait = longWaitOf(explained, { unnamedCount, usualMs }, nowMs);
     return waits.flatMap((wait): Unready[] => {
       const { epoch, forMs, isHandOver, rangeId, why } = wait;
-      const tryMs = limitMs * 2 ** source.observations.blame.failures.overdueCount(wait);
+      const tryMs = timeForTry(limitMs, failures.overdueCount(wait));
       const isOverdue = Math.min(forMs, counts.loadedAgoMs ?? Infinity) >= tryMs;
       if (isHandOver || !isOverdue) return [];
       return [{ rangeId, epoch, why: forTerminals(why), isSlow: false, overdue: "load" }];

@@ -12,7 +12,8 @@ import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.t
 import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { heirsOf, mayReceive } from "../rules/copy-targets.ts";
-import { type CopiedRange, COPY_TUNING } from "../copies.ts";
+import { balanceWaitMs, targetWaitMs } from "../rules/move-waits.ts";
+import type { CopiedRange } from "../copies.ts";
 import { copiesView, type LiveCopiesView } from "../read-copies.ts";
 import { type KeyFacts, LOAD_WINDOW_MS, type Vector, ZERO } from "../../observe/load/loads.ts";
 import type { RangeWindow } from "../../observe/load/range-window.ts";
@@ -217,9 +218,8 @@ function withCopies(
   view: KeyspaceView,
   copied: CopiedRange,
 ): LoadedRange {
-  const { aborted, copyIds, move, ownerId } = copied;
+  const { copyIds, move, ownerId } = copied;
   const hasReplicas = copyIds.length > 1;
-  const hasFailed = aborted !== undefined && aborted.agoMs < COPY_TUNING.balanceRetryMs;
   const isLeaving = move !== undefined && move.fromNodeId === ownerId;
   return {
     ...range,
@@ -227,7 +227,7 @@ function withCopies(
     replicaIds: hasReplicas ? copyIds : undefined,
     needsCopy: !hasReplicas,
     copyBytes: hasReplicas ? 0 : range.bytes,
-    isBusy: range.isBusy || hasFailed || move !== undefined,
+    isBusy: range.isBusy || balanceWaitMs(copied) > 0 || move !== undefined,
     // The shard merges only ranges whose copies are on the same nodes.
     followsPrevious: range.followsPrevious && !hasReplicas,
     mayGoTo: (nodeId) => {
@@ -236,6 +236,7 @@ function withCopies(
       const owner = copies.cluster.nodes.get(ownerId ?? "");
       if (owner === undefined || !mayTakeForBalance(owner, node)) return false;
       if (hasReplicas) return heirsOf(copies, view, copied).includes(node);
+      if (targetWaitMs(copies, node) > 0) return false;
       return mayReceive(copies, copied, node, ownerId) && !copied.isDeletedAt(nodeId);
     },
   };

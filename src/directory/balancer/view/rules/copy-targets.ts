@@ -5,6 +5,7 @@
 import { takesShare } from "./ready-nodes.ts";
 import { obstacleOf, reaches, ruleAgainst } from "./eligibility.ts";
 import type { KeyspaceView, NodeView } from "../cluster.ts";
+import { hasFailedAt } from "./move-waits.ts";
 import { hasRoomFor, noRoomText } from "./room.ts";
 import { type CopiedRange, type CopiesView, COPY_TUNING } from "../copies.ts";
 
@@ -77,14 +78,15 @@ export function moverMismatch(a: NodeView, b: NodeView): string | undefined {
 /** The best of the legal targets. Each preference narrows the choice only if some node meets it. */
 export function preferredTargets(
   { cluster }: CopiesView,
-  { aborted, intendedIds, ownerId, retiredIds }: CopiedRange,
+  range: CopiedRange,
   legal: readonly NodeView[],
 ): readonly NodeView[] {
+  const { aborted, intendedIds, ownerId, retiredIds } = range;
   const owner = cluster.nodes.get(ownerId ?? "");
   const preferences: readonly ((node: NodeView) => boolean)[] = [
     (node) => reaches(owner, node),
-    // A failure is not held against a node that has restarted since.
-    ({ nodeId, upMs }) => nodeId !== aborted?.move.toNodeId || upMs < aborted.agoMs,
+    (node) => !hasFailedAt(range, node),
+    (node) => node.nodeId !== aborted?.facts.move.toNodeId || !hasFailedAt(range, node),
     ({ blame }) => blame === undefined,
     ({ nodeId }) => intendedIds.includes(nodeId),
     ({ nodeId }) => retiredIds.includes(nodeId),

@@ -145,3 +145,14 @@ export function isMassLoss({ lostNodeCount, nodes }: ClusterView): boolean {
   const upCount = [...nodes.values()].filter(({ health }) => health === "up").length;
   return lostNodeCount >= 2 && 3 * lostNodeCount > lostNodeCount + upCount;
 }
+
+/** A silent node counts: it may only have missed a renewal, and its session ends if it is dead. */
+export function hasOtherNode(
+  { nodes }: ClusterView,
+  keyspace: KeyspaceView,
+  nodeId: string,
+): boolean {
+  return [...nodes.values()].some(
+    (node) => node.nodeId !== nodeId && (obstacleOf(node, keyspace) ?? "silent") === "silent",
+  );
+}

@@ -11,6 +11,7 @@ import {
   type RangeReadiness,
   READINESS_TUNING as TUNING,
 } from "../../observe/readiness/fitness.ts";
+import { STEP_WAITS, waitAfter } from "../../observe/setbacks.ts";
 
 type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf" | "isStopPaced">;
 type Node = Pick<NodeView, "nodeId">;
@@ -86,7 +87,7 @@ export function suitsBalance(range: RangeReadiness, to: Node): boolean {
 export function rescueInMs({ earlierCount, forMs, isSlow, isTrial }: Failure): number {
   if (isSlow) return Infinity;
   if (isTrial && earlierCount === 0) return 0;
-  return Math.max(0, Math.min(TUNING.unreadyMsMax, TUNING.unreadyMs * 4 ** earlierCount) - forMs);
+  return Math.max(0, waitAfter("rescue", { count: earlierCount + 1 }) - forMs);
 }
 
 /** The ranges that one plan gives to each node, against the room that the node has. */
@@ -136,7 +137,7 @@ export class Intake {
       if (waits === "overdue" || (waits === "long" && failure.overdue)) return false;
       const isWorking = state === "ready" && isServing;
       if (node.nodeId === ownerId || !(isWorking || this.hasRoom(keyspace, node))) return false;
-      if (isBarred(range, node) && failure.forMs < TUNING.unreadyMsMax) return false;
+      if (isBarred(range, node) && failure.forMs < STEP_WAITS.rescue.maxMs) return false;
       return (
         (failure.isTrial && state === "ready") || failure.forMs - reportAgeMs >= TUNING.spreadMs
       );

@@ -4,7 +4,7 @@
  */
 
 import { defined } from "../../../../common/base/assert.ts";
-import type { Epoch } from "../../../../common/base/brands.ts";
+import type { Epoch, Revision } from "../../../../common/base/brands.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import { MOVES_VERSION as version } from "../../../../common/base/cluster-version.ts";
 import { byteString, ByteWriter, struct, uint } from "../../../../common/base/codec.ts";
@@ -61,6 +61,12 @@ export class Ledger {
       blocks.push(this.#blocks[at]?.bytes ?? this.#open.finish());
     }
     return { blocks, next: at < 0 ? undefined : this.droppedCount + at };
+  }
+
+  /** The first block that may hold records of the revision. */
+  blockOf(revision: Revision): number {
+    const at = this.#blocks.findIndex(({ last }) => last.revision >= revision);
+    return this.droppedCount + (at < 0 ? this.#blocks.length : at);
   }
 
   add(record: LedgerRecord): void {

@@ -6,8 +6,7 @@
 import type { Incarnation } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { noEligibleNodeText } from "../../../balancer/explain/range.ts";
-import { obstacleOf } from "../../../balancer/view/rules/eligibility.ts";
-import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
+import { hasOtherNode } from "../../../balancer/view/rules/eligibility.ts";
 import { clusterView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { forgottenNodesOf } from "../../../machine/root/registry/forgotten-nodes.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
@@ -75,13 +74,6 @@ async function refuseLastNode(
     `draining ${nodeId} would leave keyspace ${keyspace} without a node: apart from it, ` +
     `${why}, then drain again`;
   return refusal("NO_SUCCESSOR", message, { metadata: { node_id: nodeId, keyspace } });
-}
-
-/** A silent node counts: it may only have missed a renewal, and its session ends if it is dead. */
-function hasOtherNode({ nodes }: ClusterView, keyspace: KeyspaceView, nodeId: string): boolean {
-  return [...nodes.values()].some(
-    (node) => node.nodeId !== nodeId && (obstacleOf(node, keyspace) ?? "silent") === "silent",
-  );
 }
 
 type DrainCounts = Record<`ranges${"Movable" | "WithoutTarget" | "Local" | "Manual"}`, number>;

@@ -4,35 +4,30 @@
  */
 
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
-import { NO_ROOM } from "../../../../common/base/room.ts";
-import { secondsText } from "../../../balancer/explain/local-data.ts";
-import { eligibleNodes, ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
+import { eligibleNodes } from "../../../balancer/view/rules/eligibility.ts";
 import { workingIds } from "../../../balancer/view/rules/missing-copies.ts";
 import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { keyspaceProfile, nodeProfile } from "../../../machine/root/state.ts";
+import { nodeProfile } from "../../../machine/root/state.ts";
 import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
 import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
 import { isRebuilding, missingReports, restoreBlock } from "../../../machine/shard/restore/gate.ts";
 import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
-import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 import { causeOf } from "../../../verdict/range-cause.ts";
 import { explanationOf } from "../ranges/placement.ts";
-import { drainsWithoutRoom } from "./disk-findings.ts";
+import { blockedDrains } from "./drain-findings.ts";
+import { manualFindings } from "./manual-findings.ts";
+import { stuckMoves } from "./move-findings.ts";
 
 /** The most ranges with a missing copy that are examined in one keyspace. */
 export const EXAMINED_MAX = 10_000;
 /** The most problems of a shard for which a range is looked up and explained. */
 const EXPLAINED_MAX = 10;
-/** This is half of the time after which the shard aborts a move without progress. */
-const STUCK_MS = MOVE_LIMITS.stallMs / 2;
-/** Failed attempts count for this long, which covers the next attempt's time to fail. */
-const FAILURES_COUNT_MS = 2 * MOVE_LIMITS.stallMs;
 
 export function* rangeFindings(source: ViewSource, cluster: ClusterView): Generator<Finding> {
   let explainedCount = 0;
@@ -73,7 +68,8 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
       : { cause: "copies are being built, or wait for an owner" };
     yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
   }
-  yield* drainsWithoutRoom(copies);
+  yield* manualFindings(source);
+  yield* blockedDrains(source, cluster, copies);
   yield* stuckMoves(source, cluster);
 }
 
@@ -156,84 +152,4 @@ export function refusalTest(source: ViewSource, keyspace: Keyspace): (slot: Rang
   return (slot) =>
     view !== undefined &&
     workingIds(copies, view, copies.rangeOf(keyspace, slot)).length < minInSync;
-}
-
-/** A move is stuck if it makes no progress, or if the planner's attempts at it keep failing. */
-function* stuckMoves(source: ViewSource, cluster: ClusterView): Generator<Finding> {
-  const { logTimeMs, shard } = source;
-  const stuck = new Map<string, readonly [MoveRecord, cause: string]>();
-  const failedIds = new Set<string>();
-  // A move that was refused for lack of room is not repeated, and other findings name that cause.
-  const finished = shard.moves.finished.toValues().filter((one) => !one.reason.includes(NO_ROOM));
-  for (const move of finished) {
-    const { cause, rangeId, step, untilMs } = move;
-    // Nothing repeats an operator's move, and a busy owner may withdraw a move for balance.
-    const isNeeded = cause === "drain" || cause === "rules" || cause === "repair";
-    if (step !== "aborted" || !isNeeded || shard.moves.settling.has(rangeId)) {
-      failedIds.delete(rangeId);
-      stuck.delete(rangeId);
-    } else if (failedIds.has(rangeId) && logTimeMs - untilMs < FAILURES_COUNT_MS) {
-      stuck.set(rangeId, [move, keepFailingText(move)]);
-    } else failedIds.add(rangeId);
-  }
-  for (const move of delayedDrains(source, cluster)) {
-    if (!stuck.has(move.rangeId)) stuck.set(move.rangeId, [move, keepFailingText(move)]);
-  }
-  for (const move of repeatedCopyFailures(finished)) {
-    if (logTimeMs - move.untilMs >= FAILURES_COUNT_MS) continue;
-    stuck.set(move.rangeId, [move, `copies to ${move.toNodeId} keep failing: ${move.reason}`]);
-  }
-  for (const move of shard.moves.active.values()) {
-    const idleMs = logTimeMs - progressedAtMs(move);
-    if (idleMs < STUCK_MS) continue;
-    const cause = `move ${move.moveId} has waited ${secondsText(idleMs)} for ${waitingFor(move)}`;
-    stuck.set(move.rangeId, [move, cause]);
-  }
-  for (const [{ keyspaceId }, cause] of stuck.values()) {
-    const name = shard.keyspaces.get(keyspaceId)?.terms.name;
-    if (name !== undefined) yield { kind: "moveStuck", ...about(name), count: 1, cause };
-  }
-}
-
-function keepFailingText({ rangeId, reason, toNodeId }: MoveRecord): string {
-  return `moves of range ${rangeId} keep failing, the last to ${toNodeId}: ${reason}`;
-}
-
-/** The last moves of ranges that must still leave a node, and whose retry delays have grown. */
-function* delayedDrains(source: ViewSource, { nodes }: ClusterView): Generator<MoveRecord> {
-  const { logTimeMs, observations, root, shard } = source;
-  for (const rangeId of observations.backoffs.rangeIds()) {
-    const record = shard.rangesById.get(rangeId)?.record;
-    const backoff = record && observations.backoffs.of(record);
-    if (backoff === undefined || backoff.failureCount < 2) continue;
-    const { move, retryAtMs } = backoff;
-    if (logTimeMs >= retryAtMs + FAILURES_COUNT_MS || shard.moves.settling.has(rangeId)) continue;
-    const node = nodes.get(move.fromNodeId ?? "");
-    const { policy } = keyspaceProfile(root, move.keyspaceId);
-    const name = shard.keyspaces.get(move.keyspaceId)?.terms.name ?? "";
-    if (node !== undefined && ruleAgainst(node, { name, policy }) !== undefined) yield move;
-  }
-}
-
-/**
- * For each destination, the last move for balance that failed in its copy after an earlier one had.
- * Balancing picks another range each time, so these failures are counted by node.
- */
-function repeatedCopyFailures(finished: Iterable<MoveRecord>): MoveRecord[] {
-  const runs = new Map<string, { readonly first: MoveRecord; readonly last: MoveRecord }>();
-  for (const last of finished) {
-    const { catchUpStartedMs, cause, step, toNodeId } = last;
-    if (step !== "aborted" || catchUpStartedMs !== undefined) runs.delete(toNodeId);
-    else if (cause === "balance")
-      runs.set(toNodeId, { first: runs.get(toNodeId)?.first ?? last, last });
-  }
-  return [...runs.values()].flatMap(({ first, last }) =>
-    last.startedMs > first.untilMs ? [last] : [],
-  );
-}
-
-/** Progress renews the deadline of a step, unless the move's own timeout comes first. */
-function progressedAtMs({ options, reportedMs, startedMs, step, untilMs }: MoveRecord): number {
-  if (step === "cutover") return untilMs - MOVE_LIMITS.cutoverMs;
-  return untilMs < startedMs + options.timeoutMs ? untilMs - MOVE_LIMITS.stallMs : reportedMs;
 }

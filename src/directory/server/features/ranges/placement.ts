@@ -18,7 +18,7 @@ import { refusal } from "../../../../common/wire/refusal.ts";
 import { readGroups } from "../../calls/read-barrier.ts";
 import { explainBlock } from "../backups/phrases.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
-import { explainCopies } from "../../../balancer/explain/local-data.ts";
+import { balanceSetbackText, explainCopies } from "../../../balancer/explain/local-data.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
 import { openShard } from "../../calls/open-shard.ts";
 import { noSuchRange } from "../../calls/range-search.ts";
@@ -30,6 +30,7 @@ const MANUAL = {
   message: "its keyspace uses manual placement, so only a grant gives it an owner",
 };
 const DELETING = { reason: "deleting", message: "its keyspace is being deleted" };
+const BALANCE_REASONS = new Set(["balancing", "byLoad"]);
 
 export const explainRange: Handler<"explainRange"> = async (
   groups,
@@ -71,8 +72,11 @@ export function explanationOf(
     suspicion ??
     (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
     (placed === undefined ? other : explain(cluster, placed, range));
+  const awaitsBalance = BALANCE_REASONS.has(explanation.reason) && copied !== undefined;
+  const setback = awaitsBalance && balanceSetbackText(copies, copies.rangeOf(keyspace, slot));
   return {
     ...explanation,
+    ...(setback && { reason: "balanceWaits", message: setback }),
     holderNodeId: range.holder?.nodeId,
     rules: automatic && verdicts(cluster, automatic, range),
   };
