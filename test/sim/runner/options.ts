@@ -13,7 +13,7 @@ export const USAGE =
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
   " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet" +
   " | --heartbeats | --tool-copies] [--gray | --overload [--fault NAME] [--severity N]]" +
-  " [--waits [--fault NAME]]" +
+  " [--waits [--fault NAME]] [--planner]" +
   " [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
@@ -29,7 +29,7 @@ const PROFILE_NAMES = [
   "tool-copies",
 ] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
-const FLAGS = [...PROFILE_NAMES, "gray", "waits", "overload"] as const;
+const FLAGS = [...PROFILE_NAMES, "gray", "waits", "overload", "planner"] as const;
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;

@@ -10,6 +10,7 @@ import { type DataRun, runDataSeed } from "../data/run-data-seed.ts";
 import { runOverloadSeed } from "../gray/overload/run-overload-seed.ts";
 import { runGraySeed } from "../gray/run-gray-seed.ts";
 import { runWaitSeed } from "../gray/waits/run-wait-seed.ts";
+import { runPlannerSeed } from "../planner/run-planner-seed.ts";
 import { type Choices, commandOf } from "./options.ts";
 import { runSeed, type SeedRun } from "../run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
@@ -43,6 +44,7 @@ export function runChosen(
   if (profile === "gray") return runGraySeed(seed, chosen);
   if (profile === "overload") return runOverloadSeed(seed, chosen);
   if (profile === "waits") return runWaitSeed(seed, chosen);
+  if (profile === "planner") return runPlannerSeed(seed, { print });
   return runDataSeed(profile, seed, print && { print, details });
 }
 
