@@ -44,13 +44,15 @@ export interface Move extends Omit<Grant, "kind" | "reason"> {
   readonly isEmpty?: boolean;
 }
 
-interface Split {
+export interface Split {
   readonly kind: "split";
   /** A command splits at the first key only. Steps with the reason "rest" follow for the others. */
   readonly reason: "load" | "size" | "rest";
   readonly rangeId: string;
   /** There is at least one key, and they ascend. */
   readonly keys: readonly Bytes[];
+  /** The range's last split for this reason has not helped. */
+  readonly isRepeat?: true;
 }
 
 interface Merge {

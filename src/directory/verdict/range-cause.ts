@@ -21,7 +21,12 @@ export function causeOf(
   why: { readonly reason: string; readonly message: string } | undefined,
 ): Pick<Finding, "cause" | "remedy"> {
   if (why === undefined) return { cause: "the cause was not looked up" };
-  const at = WITH_REMEDY.has(why.reason) ? why.message.lastIndexOf("; ") : -1;
-  if (at === -1) return { cause: why.message };
-  return { cause: why.message.slice(0, at), remedy: why.message.slice(at + 2) };
+  return WITH_REMEDY.has(why.reason) ? divided(why.message) : { cause: why.message };
+}
+
+/** For a message whose remedy follows its last semicolon. */
+export function divided(message: string): Pick<Finding, "cause" | "remedy"> {
+  const at = message.lastIndexOf("; ");
+  if (at === -1) return { cause: message };
+  return { cause: message.slice(0, at), remedy: message.slice(at + 2) };
 }

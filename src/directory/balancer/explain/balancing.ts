@@ -31,7 +31,11 @@ export function planText({ crowdedIds, nodes, state }: LoadPlan): string {
   return [first, ...(crowdedIds.length > 0 ? [crowded] : []), ...limits].join("; ");
 }
 
-export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
+const EDGE_REMEDY =
+  "put a hash bucket before the keys and scan each bucket for a time range, or use a hash keyspace";
+
+/** Each has the cause, and after a semicolon the remedy. */
+const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
   hotKey:
     "one key takes most of its requests, so no split helps; cache the key, spread it over " +
     "several keys, or give it a larger node",
@@ -41,13 +45,28 @@ export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
   largeTenant:
     "it is above --split-above, but is one tenant, which is not split automatically; raise that " +
     "size, or part it with `cadastre split`",
-  appendOnly:
-    "its requests go to its newest keys, so a split only moves the edge; put a bucket number " +
-    "before the keys, or use a hash keyspace",
+  appendOnly: `its requests go to its newest keys, so splitting cannot spread them; ${EDGE_REMEDY}`,
+  stillHot:
+    "splitting has not spread its load, which goes to one key or to its newest keys; cache or " +
+    `batch a hot key, and for time-ordered keys ${EDGE_REMEDY}`,
+  stillLarge:
+    "splitting has not divided its data, which may be under one key; spread that over several " +
+    "keys, or raise --split-above",
+  keepsMoving:
+    "it has overloaded each node that it was moved to; give the nodes capacities that match " +
+    "their speed, or add a larger one",
   parked:
     "it keeps crashing its owners, so it stays without one until its next trial; " +
     "`cadastre explain range` has the evidence",
 };
+
+export function findingText({ kind, steps }: Finding): string {
+  if (steps === undefined) return FINDING_TEXTS[kind];
+  const noun = kind === "keepsMoving" ? "move" : "split";
+  const past = steps.count === 1 ? `a ${noun}` : `${steps.count} ${noun}s`;
+  const wait = `after ${past} that did not help, the next waits ${Math.ceil(steps.waitMs / 1_000)}s`;
+  return FINDING_TEXTS[kind].replace("; ", ` (${wait}); `);
+}
 
 export function stepText(step: Step): string {
   if (step.kind === "merge") return `with ${step.rightId}`;

@@ -29,7 +29,7 @@ export const STEP_WAITS: Readonly<Record<StepKind, Pace>> = {
   /** An owner was to hand a range over for balance. */
   handOver: { firstMs: 2_000, maxMs: 30_000 },
   /** A range was to stay at the node to which its load had sent it. */
-  loadMove: { firstMs: 120_000, maxMs: 3_600_000 },
+  loadMove: { firstMs: 60_000, maxMs: 3_600_000 },
   /** A split was to divide a range's load or its bytes. */
   split: { firstMs: 120_000, maxMs: 86_400_000 },
   /** An owner was to serve a range. Few nodes are left to try, so this wait grows faster. */
@@ -114,8 +114,13 @@ export class Setbacks<Facts> {
     const last = this.#rows.get(id);
     const ageMs = last === undefined ? 0 : last.ageMs + atMs - last.atMs;
     const row = { count: (last?.count ?? 0) + 1, costMs, ageMs };
+    this.set(id, { ...row, atMs, untilMs: atMs + waitAfter(this.#step, row), facts });
+  }
+
+  /** Gives the subject a row that another has earned. */
+  set(id: string, setback: Setback<Facts>): void {
     this.#rows.delete(id);
-    this.#rows.set(id, { ...row, atMs, untilMs: atMs + waitAfter(this.#step, row), facts });
+    this.#rows.set(id, setback);
     const [oldestId = ""] = this.#rows.keys();
     if (this.#rows.size > SUBJECTS_MAX) this.#rows.delete(oldestId);
   }

@@ -19,7 +19,7 @@ import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
 import { PresentNodes, presentRecords, registryOf } from "./agenda/present-nodes.ts";
 import { planIsolation } from "./isolation.ts";
 import { crashesText, type Suspects } from "../observe/blame/suspects.ts";
-import type { LoadPlan } from "./load/picture.ts";
+import type { Finding, LoadPlan } from "./load/picture.ts";
 import { nodeView } from "./read-node.ts";
 import type { Observations } from "../observe/observations.ts";
 import type { Moment } from "../observe/processes.ts";
@@ -48,6 +48,7 @@ export interface ViewSource extends Moment {
       keyspace: Keyspace,
       view: KeyspaceView,
     ): LoadPlan;
+    findingsOf(source: ViewSource, keyspace: Keyspace): readonly Finding[];
     quietOf(source: ViewSource, keyspace: Keyspace): Quiet | undefined;
     isUnmeasured(view: KeyspaceView, nodes: ClusterView["nodes"]): boolean;
   };

@@ -10,7 +10,7 @@ export type Notice =
   | "cpuLow"
   | "headroomLow"
   | "drainBlocked"
-  | "rangeHot"
+  | "rangesUneven"
   | "rangesUngranted"
   | "nodeIdle"
   | "keyspaceIdle"
@@ -50,9 +50,9 @@ export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
     `node ${subject} keeps ${counted(count, "range")} of ${keyspace} that no other node may take`,
     "start another storage node",
   ],
-  rangeHot: ({ count, subject }) => [
+  rangesUneven: ({ count, subject }) => [
     "notice",
-    `keyspace ${subject}: splitting cannot spread ${counted(count, "range")}`,
+    `keyspace ${subject}: balancing cannot spread ${counted(count, "range")}`,
     "change the keys, or give the range a larger node",
   ],
   rangesUngranted: ({ count, subject }) => [

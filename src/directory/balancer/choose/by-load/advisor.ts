@@ -8,26 +8,37 @@ import { balancingOf } from "../../../machine/root/balancing.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type { ShardEvent } from "../../../machine/shard/events.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
+import type { RangeRecord } from "../../../machine/shard/types.ts";
 import type { LoadWindows } from "../../observe/load/windows.ts";
 import { LOAD_WINDOW_MS } from "../../observe/load/loads.ts";
-import { NodeLoads } from "../../view/load/node-loads.ts";
+import { NodeLoads, STORED_BYTES } from "../../view/load/node-loads.ts";
 import { serves, some } from "../../view/rules/eligibility.ts";
 import type { Step } from "../../step.ts";
 import type { ClusterView, KeyspaceView, Quiet } from "../../view/cluster.ts";
 import type { ViewSource } from "../../view/read-cluster.ts";
 import { planByLoad } from "./search.ts";
 import { PictureReader } from "../../view/load/read-picture.ts";
-import { LOAD_TUNING, type LoadPlan, type Progress } from "../../view/load/picture.ts";
+import {
+  type Finding,
+  LOAD_TUNING,
+  type LoadPlan,
+  type Progress,
+} from "../../view/load/picture.ts";
 
 const SPLIT_WITHIN_MS = 30_000;
 /** An idle node reports every 25 s. */
 const REPORT_WITHIN_MS = 30_000;
 const CHANGES_READ_MAX = 20_000;
+/** A finding outlasts the plans that do not reach its range. */
+const FINDING_MS = LOAD_WINDOW_MS;
+const FINDINGS_MAX = 100;
 
 interface Turn {
   readonly atMs: number;
   readonly cursor: Bytes;
   readonly progress: Progress;
+  /** By range id: the latest finding. */
+  readonly found: ReadonlyMap<string, { readonly finding: Finding; readonly atMs: number }>;
 }
 
 interface Planning {
@@ -58,6 +69,7 @@ export class LoadAdvisor {
     if (cause === "split" || cause === "merged") {
       const records = [...changes].flatMap(({ after, before }) => after ?? before ?? []);
       const rangeIds = records.map(({ rangeId }) => rangeId);
+      if (cause === "split") loads.pastSteps.noteParts(rangeIds);
       return loads.noteReshape(keyspaceId, rangeIds, records[0]?.owner?.nodeId ?? "");
     }
     loads.noteOwners(keyspaceId, some(changes, undefined, CHANGES_READ_MAX));
@@ -76,8 +88,22 @@ export class LoadAdvisor {
     return isRecent && this.#loads().isWarm() ? turn.progress.quiet : undefined;
   }
 
-  noteSplit(keyspace: string, keys: readonly Bytes[], nowMs: number): void {
+  /** The shard has taken a step for load or size. `record` is the range as it was before. */
+  noteStep(keyspace: string, step: Step, record: RangeRecord, nowMs: number): void {
+    const loads = this.#loads();
+    if ("toNodeId" in step) loads.pastSteps.noteMove(step.rangeId, nowMs);
+    if (step.kind !== "split" || step.reason === "rest") return;
+    const { isRepeat = false, keys, reason } = step;
+    const bytes = loads.windowOf(record)?.mean[STORED_BYTES] ?? 0;
+    loads.pastSteps.noteSplit(step.rangeId, { reason, isRepeat, bytes }, nowMs);
     this.#splits.push({ keyspace, keys, untilMs: nowMs + SPLIT_WITHIN_MS });
+  }
+
+  /** What the recent plans of this server could not solve. */
+  findingsOf({ nowMs, shard }: ViewSource, keyspace: Keyspace): Finding[] {
+    return [...(this.#turns.get(keyspace)?.found.values() ?? [])].flatMap(({ atMs, finding }) =>
+      nowMs - atMs < FINDING_MS && shard.rangesById.has(finding.rangeId) ? [finding] : [],
+    );
   }
 
   /** Each range that still contains pending keys is split at the middle one. */
@@ -125,11 +151,19 @@ export class LoadAdvisor {
     this.#splits = this.#splits.filter(({ untilMs }) => source.nowMs < untilMs);
     const reader = new PictureReader(source, loads, keyspace, view);
     reader.cursor = last?.cursor ?? EMPTY_BYTES;
-    const { progress, steps } = planByLoad({
+    const { findings, progress, steps } = planByLoad({
       ...reader.picture(cluster),
       progress: this.#progressOf(source, keyspace),
     });
-    this.#turns.set(keyspace, { atMs: source.nowMs, cursor: reader.cursor, progress });
+    const atMs = source.nowMs;
+    const found = new Map(
+      [...(last?.found ?? [])].filter(([, one]) => atMs - one.atMs < FINDING_MS),
+    );
+    for (const finding of findings) {
+      if (found.size < FINDINGS_MAX || found.has(finding.rangeId))
+        found.set(finding.rangeId, { finding, atMs });
+    }
+    this.#turns.set(keyspace, { atMs, cursor: reader.cursor, progress, found });
     for (const step of steps) if ("toNodeId" in step) loads.windows.keep(step.rangeId);
     return { steps, effort: reader.effort.spent + cluster.nodes.size * LOAD_TUNING.effortPerRead };
   }

@@ -3,6 +3,8 @@
  * as it needs them, and offers each to the lightest nodes.
  */
 
+import type { Vector } from "../../observe/load/loads.ts";
+import type { SplitReason } from "../../observe/load/past-steps.ts";
 import type { Step } from "../../step.ts";
 import type { Scales, Weighed } from "../../view/load/scales.ts";
 import {
@@ -10,6 +12,7 @@ import {
   LOAD_TUNING as TUNING,
   type LoadedRange,
   type LoadPicture,
+  type Unhelpful,
 } from "../../view/load/picture.ts";
 
 interface Candidate {
@@ -133,7 +136,8 @@ export class MoveSearch {
         scales.size(to, range) > TUNING.startAbove &&
         scales.size(to, range) >= size &&
         huge.every((other) => other === range) &&
-        unsplittable(range) !== undefined;
+        (unsplittable(range) ?? unhelpfulSplits(range, "load", (one) => scales.part(one))) !==
+          undefined;
       let looks = 0;
       for (const to of this.#replicasOf(range, when) ?? targets) {
         effort.spent++;
@@ -167,7 +171,8 @@ export class MoveSearch {
   #mayMove(range: LoadedRange): boolean {
     const fits = this.#bytes === 0 || this.#bytes + range.copyBytes <= TUNING.bytesMax;
     const isAffordable = fits || range.copyBytes === 0;
-    return isAffordable && !range.isBusy && range.residentMs >= TUNING.residenceMs;
+    const mustStay = range.residentMs < TUNING.residenceMs || range.unhelpfulMoves !== undefined;
+    return isAffordable && !range.isBusy && !mustStay;
   }
 }
 
@@ -176,6 +181,22 @@ export function unsplittable({ isOneTenant, load }: LoadedRange): Finding["kind"
   if ((load?.hottestKeyShare ?? 0) >= TUNING.hotKeyShare) return "hotKey";
   if (isOneTenant === true) return "hotTenant";
   return load?.isAppendOnly === true ? "appendOnly" : undefined;
+}
+
+/** The row of splits that have left nearly all of the load or the bytes in this range. */
+export function unhelpfulSplits(
+  range: LoadedRange,
+  reason: SplitReason,
+  weigh: (load: Vector) => number,
+): Unhelpful | undefined {
+  const last = range.lastSplit?.(reason);
+  if (last === undefined) return undefined;
+  // The sizes of the other parts may not have been reported yet.
+  const share =
+    reason === "size"
+      ? range.bytes / Math.max(last.bytes, last.bytesBefore)
+      : weigh(range.load?.mean ?? []) / weigh(last.load);
+  return share >= TUNING.unsplitShare ? { count: last.count, waitMs: last.waitMs } : undefined;
 }
 
 function byLevel(a: Weighed, b: Weighed): number {

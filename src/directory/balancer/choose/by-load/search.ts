@@ -6,7 +6,7 @@
 
 import { bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { Step } from "../../step.ts";
-import { MoveSearch, unsplittable } from "./moves.ts";
+import { MoveSearch, unhelpfulSplits, unsplittable } from "./moves.ts";
 import { noteNewcomers } from "./newcomers.ts";
 import { Scales, type Weighed } from "../../view/load/scales.ts";
 import {
@@ -99,8 +99,10 @@ class Reshaping {
       const usual = this.#scales.part(range.load?.mean ?? []) * this.#scales.nodes.length;
       const size = Math.min(this.#scales.size(node, range), usual);
       if (size <= least) return;
+      const { rangeId, unhelpfulMoves: steps } = range;
       const kind = unsplittable(range);
-      if (kind !== undefined) this.findings.push({ kind, rangeId: range.rangeId });
+      if (steps !== undefined) this.findings.push({ kind: "keepsMoving", rangeId, steps });
+      if (kind !== undefined) this.findings.push({ kind, rangeId });
       else if (this.#split(range, "load", size / TUNING.partSize)) least = TUNING.splitAtOnceAbove;
     }
   }
@@ -144,16 +146,22 @@ class Reshaping {
   #split(range: LoadedRange, reason: "load" | "size", parts: number): boolean {
     const room = Math.min(TUNING.splitsMax, TUNING.rangesMax - this.#picture.rangeCount);
     if (this.steps.length >= room || !this.#isFree(range)) return false;
+    const { rangeId } = range;
+    const steps = unhelpfulSplits(range, reason, (load) => this.#scales.part(load));
+    if (steps !== undefined) {
+      this.findings.push({ kind: reason === "load" ? "stillHot" : "stillLarge", rangeId, steps });
+      if (steps.waitMs > 0) return false;
+    }
     const known = (reason === "size" ? range.middleKeys : undefined) ?? range.load?.splitKeys ?? [];
-    const count = Math.min(known.length + 1, Math.max(2, Math.ceil(parts)));
+    const count = Math.min(known.length + 1, steps ? 2 : Math.max(2, Math.ceil(parts)));
     const places = Array.from({ length: count - 1 }, (_, at) =>
       Math.round(((at + 1) * (known.length + 1)) / count),
     );
     const chosen = known.filter((_, at) => places.includes(at + 1));
     const keys = chosen.filter((key, at) => !bytesEqual(key, chosen[at - 1] ?? EMPTY_BYTES));
     if (keys.length === 0) return false;
-    this.steps.push({ kind: "split", reason, rangeId: range.rangeId, keys });
-    this.#plannedIds.add(range.rangeId);
+    this.steps.push({ kind: "split", reason, rangeId, keys, ...(steps && { isRepeat: true }) });
+    this.#plannedIds.add(rangeId);
     return true;
   }
 

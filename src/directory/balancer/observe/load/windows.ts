@@ -12,6 +12,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type { RangeRecord } from "../../../machine/shard/types.ts";
 import { Account, durationOf, type Interval } from "./account.ts";
 import { LOAD_WINDOW_MS, type NodeLoad, plus, type Sums, type Vector, ZERO } from "./loads.ts";
+import { PastSteps } from "./past-steps.ts";
 import { RangeWindow } from "./range-window.ts";
 import { type Part, partsOf, type Report } from "./report.ts";
 
@@ -41,6 +42,7 @@ interface Reporter {
 }
 
 export class LoadWindows {
+  readonly pastSteps: PastSteps = new PastSteps();
   readonly #world: WindowWorld;
   readonly #trackedMax: number;
   readonly #ranges = new Map<string, RangeWindow>();
@@ -297,6 +299,7 @@ export class LoadWindows {
     if (this.#world.nowMs() - this.#sweptMs < REPORT_EVERY_MS) return;
     this.#sweptMs = this.#world.nowMs();
     this.#untracked.clear();
+    this.pastSteps.prune(this.#sweptMs);
     for (const [nodeId, node] of this.#nodes) {
       if (this.#isReporting(node)) continue;
       for (const keyspaceId of node.accounts.keys()) this.#close(node, keyspaceId);

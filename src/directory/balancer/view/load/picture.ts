@@ -5,6 +5,7 @@
 
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import type { Sums, Vector } from "../../observe/load/loads.ts";
+import type { SplitReason } from "../../observe/load/past-steps.ts";
 import type { Quiet } from "../cluster.ts";
 import type { Step } from "../../step.ts";
 
@@ -15,7 +16,7 @@ export interface Measured {
   readonly splitKeys: readonly Bytes[];
   /** Of the range's requests, from 0 to 1. */
   readonly hottestKeyShare: number;
-  /** Most requests go to keys above all earlier ones. */
+  /** The requests keep moving on to new keys at one end. */
   readonly isAppendOnly: boolean;
 }
 
@@ -45,8 +46,27 @@ export interface LoadedRange {
   readonly followsPrevious: boolean;
   /** If this is set, no other node can take it. */
   readonly replicaIds?: readonly string[] | undefined;
+  /** Set while it must stay with its owner for longer than usual, because it has kept moving. */
+  readonly unhelpfulMoves?: Unhelpful | undefined;
+  /** The planner's last split for this reason of which the range is a part. */
+  lastSplit?(reason: SplitReason): LastSplit | undefined;
   /** The rules that depend on the range: zones, and where its data is. */
   mayGoTo(nodeId: string): boolean;
+}
+
+/** So many steps in a row have not helped, and the next waits so much longer. */
+export interface Unhelpful {
+  readonly count: number;
+  readonly waitMs: number;
+}
+
+/** The count and the wait hold if the split turns out not to have helped. */
+export interface LastSplit extends Unhelpful {
+  /** Of all its parts together, now. */
+  readonly load: Vector;
+  readonly bytes: number;
+  /** Of the range that was split. */
+  readonly bytesBefore: number;
 }
 
 export interface LoadedNode {
@@ -118,8 +138,17 @@ export interface Progress {
 
 /** A problem that balancing cannot solve. */
 export interface Finding {
-  readonly kind: "hotKey" | "hotTenant" | "largeTenant" | "appendOnly" | "parked";
+  readonly kind:
+    | "hotKey"
+    | "hotTenant"
+    | "largeTenant"
+    | "appendOnly"
+    | "parked"
+    | "stillHot"
+    | "stillLarge"
+    | "keepsMoving";
   readonly rangeId: string;
+  readonly steps?: Unhelpful | undefined;
 }
 
 export type LoadState = "collecting" | "idle" | "balanced" | "balancing" | "waiting" | "stuck";
@@ -175,6 +204,8 @@ export const LOAD_TUNING = {
   splitsMax: 8,
   /** A split cannot relieve a range in which one key has this share of the requests. */
   hotKeyShare: 0.8,
+  /** A split has not helped if one part is left with this share. */
+  unsplitShare: 0.8,
   /** Far below `splitAbove`, so that a merge is not undone. */
   mergeBelow: 0.01,
   mergeAfterMs: 3_600_000,

@@ -31,6 +31,7 @@ import {
   type LoadPicture,
   type Measured,
 } from "./picture.ts";
+import { pastOf } from "./read-past.ts";
 
 /** How long an owner has to answer a request to split or merge, and how long its refusal counts. */
 const ANSWER_MS = 30_000;
@@ -161,6 +162,7 @@ export class PictureReader {
         Boolean(known.putOffMs) ||
         record.acceptedEpoch !== epoch,
       followsPrevious,
+      ...pastOf(this.#source, this.#loads, rangeId),
       mayGoTo: (to) => to !== untrustedId && suitsBalance(lasting, { nodeId: to }),
     };
     const copies = this.#copies;

@@ -3,7 +3,7 @@
  */
 
 import {
-  FINDING_TEXTS,
+  findingText,
   planText,
   SPREAD_TEXT,
   stepText,
@@ -119,9 +119,11 @@ function dryRun(
       return { nodeId, beforePercent: percent(before), afterPercent: percent(after) };
     }),
     steps: [...steps.map(shownStep), ...spread],
-    findings: findings
-      .slice(0, FINDINGS_MAX)
-      .map((finding) => ({ ...finding, message: FINDING_TEXTS[finding.kind] })),
+    findings: findings.slice(0, FINDINGS_MAX).map((finding) => ({
+      kind: finding.kind,
+      rangeId: finding.rangeId,
+      message: findingText(finding),
+    })),
     ...halted,
   };
 }

@@ -18,7 +18,7 @@ import {
 import { hasOtherNode, ruleAgainst, some } from "../../../balancer/view/rules/eligibility.ts";
 import { ROOM_REMEDY } from "../../../balancer/view/rules/room.ts";
 import type { Finding } from "../../../verdict/problems.ts";
-import { causeOf } from "../../../verdict/range-cause.ts";
+import { divided } from "../../../verdict/range-cause.ts";
 
 /** The most pairs of a range and a node that are examined for the drains of one shard. */
 const PAIRS_MAX = 100_000;
@@ -39,8 +39,7 @@ function* withoutNode(cluster: ClusterView): Generator<Finding> {
     for (const [nodeId, count] of keyspace.counts) {
       if (count === 0 || !mustVacate(cluster.nodes.get(nodeId), keyspace)) continue;
       if (hasOtherNode(cluster, keyspace, nodeId)) break;
-      const message = noEligibleNodeText(cluster, keyspace, nodeId);
-      const why = causeOf({ reason: "noEligibleNode", message });
+      const why = divided(noEligibleNodeText(cluster, keyspace, nodeId));
       yield { kind: "drainBlocked", subject: nodeId, keyspace: keyspace.name, count, ...why };
     }
   }
@@ -62,8 +61,7 @@ function* withoutTarget(copies: CopiesView): Generator<Finding> {
         .map((one) => lackOfRoomText(copies, view, one, nodeId))
         .find(Boolean);
       if (lack === undefined) {
-        const message = blockedText(copies, keyspace, first, nodeId);
-        const why = causeOf({ reason: "noLegalTarget", message });
+        const why = divided(blockedText(copies, keyspace, first, nodeId));
         yield { kind: "drainBlocked", subject: nodeId, ...about, ...why };
       } else {
         const cause = `${nodeId} cannot be drained, because ${lack}`;

@@ -21,6 +21,7 @@ import type { Finding } from "../../../verdict/problems.ts";
 import { causeOf } from "../../../verdict/range-cause.ts";
 import { explanationOf } from "../ranges/placement.ts";
 import { blockedDrains } from "./drain-findings.ts";
+import { loadFindings } from "./load-findings.ts";
 import { manualFindings } from "./manual-findings.ts";
 import { stuckMoves } from "./move-findings.ts";
 
@@ -69,6 +70,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
   }
   yield* manualFindings(source);
+  yield* loadFindings(source);
   yield* blockedDrains(source, cluster, copies);
   yield* stuckMoves(source, cluster);
 }

@@ -5,6 +5,7 @@
 
 import { assert } from "../../../../common/base/assert.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { findingText } from "../../../balancer/explain/balancing.ts";
 import { explain } from "../../../balancer/explain/range.ts";
 import { verdicts } from "../../../balancer/explain/verdicts.ts";
 import { clusterView, rangeView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
@@ -72,11 +73,15 @@ export function explanationOf(
     suspicion ??
     (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
     (placed === undefined ? other : explain(cluster, placed, range));
-  const awaitsBalance = BALANCE_REASONS.has(explanation.reason) && copied !== undefined;
-  const setback = awaitsBalance && balanceSetbackText(copies, copies.rangeOf(keyspace, slot));
+  const isBalanced = BALANCE_REASONS.has(explanation.reason);
+  const setback =
+    isBalanced && copied && balanceSetbackText(copies, copies.rangeOf(keyspace, slot));
+  const findings = isBalanced ? source.advisor?.findingsOf(source, keyspace) : undefined;
+  const finding = findings?.find(({ rangeId }) => rangeId === range.rangeId);
   return {
     ...explanation,
     ...(setback && { reason: "balanceWaits", message: setback }),
+    ...(finding && { reason: explanation.reason, message: findingText(finding) }),
     holderNodeId: range.holder?.nodeId,
     rules: automatic && verdicts(cluster, automatic, range),
   };

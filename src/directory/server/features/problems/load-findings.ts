@@ -1,0 +1,22 @@
+/**
+ * The busy or large ranges that balancing by load cannot spread (law 59).
+ */
+
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { findingText } from "../../../balancer/explain/balancing.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
+import type { Finding } from "../../../verdict/problems.ts";
+import { divided } from "../../../verdict/range-cause.ts";
+
+export function* loadFindings(source: ViewSource): Generator<Finding> {
+  // An older server could not list a problem of this kind.
+  if (source.root.version < DURABILITY_VERSION) return;
+  for (const keyspace of source.shard.keyspaces.values()) {
+    const findings = source.advisor?.findingsOf(source, keyspace) ?? [];
+    const [first] = findings;
+    if (first === undefined) continue;
+    const { name } = keyspace.terms;
+    const why = divided(`in range ${first.rangeId}, ${findingText(first)}`);
+    yield { kind: "rangesUneven", subject: name, keyspace: name, count: findings.length, ...why };
+  }
+}
