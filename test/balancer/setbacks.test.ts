@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { FailedMoves } from "../../src/directory/balancer/observe/failed-moves.ts";
-import { Setbacks, waitAfter } from "../../src/directory/balancer/observe/setbacks.ts";
+import { waitAfter } from "../../src/common/base/time/step-waits.ts";
+import { Setbacks } from "../../src/directory/balancer/observe/setbacks.ts";
 
 const HOUR = 3_600_000;
 const RANGE = { rangeId: "r", ...WHOLE_SPAN };

@@ -3,7 +3,7 @@
  * last, and then required to come to rest (property 30).
  */
 
-import { STEP_WAITS } from "../../src/directory/balancer/observe/setbacks.ts";
+import { STEP_WAITS } from "../../src/common/base/time/step-waits.ts";
 import { TUNING } from "../../src/directory/balancer/tuning.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Healed } from "./properties/healing.ts";

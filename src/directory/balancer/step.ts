@@ -51,6 +51,8 @@ export interface Split {
   readonly rangeId: string;
   /** There is at least one key, and they ascend. */
   readonly keys: readonly Bytes[];
+  /** What it is to divide: the range's share of the keyspace's load, or its bytes. */
+  readonly amount?: number;
   /** The range's last split for this reason has not helped. */
   readonly isRepeat?: true;
 }

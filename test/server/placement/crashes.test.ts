@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { JoinOptions, KeyspaceOptions } from "../../../src/index.ts";
 import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
-import { STEP_WAITS } from "../../../src/directory/balancer/observe/setbacks.ts";
+import { STEP_WAITS } from "../../../src/common/base/time/step-waits.ts";
 import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
 import { LEASE_MS, World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";

@@ -18,7 +18,7 @@ function ofKeys(stage: Stage, keyAt: KeyAt, cost?: (nodeId: string) => number): 
   };
 }
 
-const anyKey = (prng: Prng): string => `${prng.pick(KEYS)}${prng.nextInteger(1_000, 9_999)}`;
+export const anyKey = (prng: Prng): string => `${prng.pick(KEYS)}${prng.nextInteger(1_000, 9_999)}`;
 const digits = (ms: number): string => String(Math.floor(1e12 + ms)).padStart(14, "0");
 
 /** Time-ordered keys from five writers whose clocks differ by up to `skewMs`. */
@@ -29,13 +29,14 @@ export function edge(stage: Stage, prng: Prng, skewMs: number, prefixes = ["w"],
   });
 }
 
+export function hotKey(stage: Stage, prng: Prng, share: number): Load {
+  return ofKeys(stage, () => (prng.chance(share) ? "k5000" : anyKey(prng)));
+}
+
 export const LOADS: Record<string, (stage: Stage, prng: Prng) => Load> = {
   even: (stage, prng) => ofKeys(stage, () => anyKey(prng)),
   skewed: (stage, prng) => ofKeys(stage, () => `h${Math.floor(1_000 ** prng.nextFraction())}`),
-  "hot key": (stage, prng) => {
-    const share = prng.pick([0.3, 0.6, 0.95]);
-    return ofKeys(stage, () => (prng.chance(share) ? "k5000" : anyKey(prng)));
-  },
+  "hot key": (stage, prng) => hotKey(stage, prng, prng.pick([0.3, 0.6, 0.95])),
   edge: (stage, prng) => edge(stage, prng, prng.pick([0, 100, 1_000, 10_000])),
   "edge of late writers": (stage, prng) => edge(stage, prng, prng.pick([40_000, 120_000])),
   "falling edge": (stage, prng) => edge(stage, prng, 1_000, ["h"], -1),

@@ -8,7 +8,7 @@ import { explainReadiness } from "./sickness.ts";
 import { isMerelySlow, isTooOld, obstacleOf, ruleAgainst } from "../view/rules/eligibility.ts";
 import { type Repair, repairsOf, workingIds } from "../view/rules/missing-copies.ts";
 import { balanceWaitMs, moveWaitMs, targetWaitMs } from "../view/rules/move-waits.ts";
-import type { Row } from "../observe/setbacks.ts";
+import type { Row } from "../../../common/base/time/step-waits.ts";
 import { hasRoomForAny, ROOM_REMEDY } from "../view/rules/room.ts";
 import {
   awaitedIds,

@@ -8,7 +8,8 @@ import { spansEqual } from "../../../common/base/span.ts";
 import type { MoveRecord } from "../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
-import { type Setback, Setbacks, waitAfter } from "./setbacks.ts";
+import { waitAfter } from "../../../common/base/time/step-waits.ts";
+import { type Setback, Setbacks } from "./setbacks.ts";
 
 export interface AbortedMoves {
   /** The latest. */

@@ -4,16 +4,13 @@
  * state up. The readiness reports name both, for `cadastre status` and `cadastre node drain`.
  */
 
+import { waitAfter } from "../../../common/base/time/step-waits.ts";
 import { ITEMS_MAX } from "../../../common/wire/limits.ts";
 import type { FailedFlush } from "../../../common/wire/rpcs/readiness.ts";
 import type { Clock } from "../../client/ports.ts";
 import type { OwnedRange } from "../../fence/participant.ts";
 import { PendingLosses } from "./pending-losses.ts";
 
-/** The delay before the next optional flush of a range, which doubles with each failure. */
-const RETRY_MS = { first: 2_000, max: 120_000 };
-/** The delay is at least so many times as long as the failed flush has kept the range closed. */
-const RETRY_FACTOR = 10;
 /** A range is no longer reported once balancing has let its next try pass by so long. */
 const MEMORY_MS = 120_000;
 
@@ -82,8 +79,8 @@ export class FailedFlushes {
   noteKept({ keyspace, rangeId }: Subject, why: string, closedMs: number): boolean {
     const nowMs = this.#clock.nowMs();
     const { count = 0, sinceMs = nowMs } = this.#kept.get(rangeId) ?? {};
-    const doubledMs = Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** count);
-    const retryAtMs = nowMs + Math.max(doubledMs, RETRY_FACTOR * closedMs);
+    const row = { count: count + 1, costMs: closedMs, ageMs: Infinity };
+    const retryAtMs = nowMs + waitAfter("flush", row);
     this.#givenUp.delete(rangeId);
     this.#kept.set(rangeId, { keyspace, rangeId, why, sinceMs, count: count + 1, retryAtMs });
     this.#onChange();

@@ -8,10 +8,9 @@ import { balancingOf } from "../../../machine/root/balancing.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type { ShardEvent } from "../../../machine/shard/events.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
-import type { RangeRecord } from "../../../machine/shard/types.ts";
 import type { LoadWindows } from "../../observe/load/windows.ts";
 import { LOAD_WINDOW_MS } from "../../observe/load/loads.ts";
-import { NodeLoads, STORED_BYTES } from "../../view/load/node-loads.ts";
+import { NodeLoads } from "../../view/load/node-loads.ts";
 import { serves, some } from "../../view/rules/eligibility.ts";
 import type { Step } from "../../step.ts";
 import type { ClusterView, KeyspaceView, Quiet } from "../../view/cluster.ts";
@@ -88,15 +87,13 @@ export class LoadAdvisor {
     return isRecent && this.#loads().isWarm() ? turn.progress.quiet : undefined;
   }
 
-  /** The shard has taken a step for load or size. `record` is the range as it was before. */
-  noteStep(keyspace: string, step: Step, record: RangeRecord, nowMs: number): void {
-    const loads = this.#loads();
-    if ("toNodeId" in step) loads.pastSteps.noteMove(step.rangeId, nowMs);
+  /** The shard has taken a step for load or size. */
+  noteStep(keyspace: string, step: Step, nowMs: number): void {
+    const { pastSteps } = this.#loads();
+    if ("toNodeId" in step) pastSteps.noteMove(step.rangeId, nowMs);
     if (step.kind !== "split" || step.reason === "rest") return;
-    const { isRepeat = false, keys, reason } = step;
-    const bytes = loads.windowOf(record)?.mean[STORED_BYTES] ?? 0;
-    loads.pastSteps.noteSplit(step.rangeId, { reason, isRepeat, bytes }, nowMs);
-    this.#splits.push({ keyspace, keys, untilMs: nowMs + SPLIT_WITHIN_MS });
+    pastSteps.noteSplit(step, step.reason, nowMs);
+    this.#splits.push({ keyspace, keys: step.keys, untilMs: nowMs + SPLIT_WITHIN_MS });
   }
 
   /** What the recent plans of this server could not solve. */

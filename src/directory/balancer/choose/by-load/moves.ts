@@ -3,7 +3,6 @@
  * as it needs them, and offers each to the lightest nodes.
  */
 
-import type { Vector } from "../../observe/load/loads.ts";
 import type { SplitReason } from "../../observe/load/past-steps.ts";
 import type { Step } from "../../step.ts";
 import type { Scales, Weighed } from "../../view/load/scales.ts";
@@ -136,8 +135,7 @@ export class MoveSearch {
         scales.size(to, range) > TUNING.startAbove &&
         scales.size(to, range) >= size &&
         huge.every((other) => other === range) &&
-        (unsplittable(range) ?? unhelpfulSplits(range, "load", (one) => scales.part(one))) !==
-          undefined;
+        (unsplittable(range) ?? unhelpfulSplits(range, "load", scales)) !== undefined;
       let looks = 0;
       for (const to of this.#replicasOf(range, when) ?? targets) {
         effort.spent++;
@@ -183,20 +181,20 @@ export function unsplittable({ isOneTenant, load }: LoadedRange): Finding["kind"
   return load?.isAppendOnly === true ? "appendOnly" : undefined;
 }
 
-/** The row of splits that have left nearly all of the load or the bytes in this range. */
+/** What a split of the range would divide. */
+export function amountOf(range: LoadedRange, reason: SplitReason, scales: Scales): number {
+  return reason === "size" ? range.bytes : scales.part(range.load?.mean ?? []);
+}
+
+/** The row of splits after which the range has nearly as much load, or as many bytes, as before. */
 export function unhelpfulSplits(
   range: LoadedRange,
   reason: SplitReason,
-  weigh: (load: Vector) => number,
+  scales: Scales,
 ): Unhelpful | undefined {
-  const last = range.lastSplit?.(reason);
-  if (last === undefined) return undefined;
-  // The sizes of the other parts may not have been reported yet.
-  const share =
-    reason === "size"
-      ? range.bytes / Math.max(last.bytes, last.bytesBefore)
-      : weigh(range.load?.mean ?? []) / weigh(last.load);
-  return share >= TUNING.unsplitShare ? { count: last.count, waitMs: last.waitMs } : undefined;
+  const { amount = Infinity, count = 0, waitMs = 0 } = range.lastSplit?.(reason) ?? {};
+  const isUnsplit = amountOf(range, reason, scales) >= TUNING.unsplitShare * amount;
+  return isUnsplit ? { count, waitMs } : undefined;
 }
 
 function byLevel(a: Weighed, b: Weighed): number {

@@ -6,7 +6,7 @@
 
 import { bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { Step } from "../../step.ts";
-import { MoveSearch, unhelpfulSplits, unsplittable } from "./moves.ts";
+import { amountOf, MoveSearch, unhelpfulSplits, unsplittable } from "./moves.ts";
 import { noteNewcomers } from "./newcomers.ts";
 import { Scales, type Weighed } from "../../view/load/scales.ts";
 import {
@@ -147,7 +147,7 @@ class Reshaping {
     const room = Math.min(TUNING.splitsMax, TUNING.rangesMax - this.#picture.rangeCount);
     if (this.steps.length >= room || !this.#isFree(range)) return false;
     const { rangeId } = range;
-    const steps = unhelpfulSplits(range, reason, (load) => this.#scales.part(load));
+    const steps = unhelpfulSplits(range, reason, this.#scales);
     if (steps !== undefined) {
       this.findings.push({ kind: reason === "load" ? "stillHot" : "stillLarge", rangeId, steps });
       if (steps.waitMs > 0) return false;
@@ -160,7 +160,15 @@ class Reshaping {
     const chosen = known.filter((_, at) => places.includes(at + 1));
     const keys = chosen.filter((key, at) => !bytesEqual(key, chosen[at - 1] ?? EMPTY_BYTES));
     if (keys.length === 0) return false;
-    this.steps.push({ kind: "split", reason, rangeId, keys, ...(steps && { isRepeat: true }) });
+    const amount = amountOf(range, reason, this.#scales);
+    this.steps.push({
+      kind: "split",
+      reason,
+      rangeId,
+      keys,
+      amount,
+      ...(steps && { isRepeat: true }),
+    });
     this.#plannedIds.add(rangeId);
     return true;
   }

@@ -13,7 +13,7 @@ import { compareStrings } from "../../../../common/base/collections/ordered-map.
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type { RangeRecord } from "../../../machine/shard/types.ts";
 import { type Ending, type Moment, type Run, servedMs, sessionOf } from "../processes.ts";
-import { STEP_WAITS, waitByAge } from "../setbacks.ts";
+import { STEP_WAITS, waitByAge } from "../../../../common/base/time/step-waits.ts";
 import { Cases, type Crash, type Present } from "./cases.ts";
 import { FailedRanges } from "./failed-ranges.ts";
 import { byService, type Deploy, Services, servicesOf } from "./services.ts";

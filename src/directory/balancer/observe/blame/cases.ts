@@ -12,7 +12,7 @@ import type { Revision } from "../../../../common/base/brands.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import type { Moment, Run } from "../processes.ts";
 import type { Deploy } from "./services.ts";
-import { STEP_WAITS } from "../setbacks.ts";
+import { STEP_WAITS } from "../../../../common/base/time/step-waits.ts";
 import { type Suspects, trialDelayMs, BLAME_TUNING as TUNING } from "./suspects.ts";
 
 /** A case is remembered for so long after it has last had a suspect, or else after its crash. */

@@ -13,7 +13,7 @@ import {
   READINESS_TUNING as TUNING,
   type Unready,
 } from "../readiness/fitness.ts";
-import { STEP_WAITS, waitAfter, waitByAge } from "../setbacks.ts";
+import { STEP_WAITS, waitAfter, waitByAge } from "../../../../common/base/time/step-waits.ts";
 
 export interface Failing extends Unready {
   readonly sinceMs: number;

@@ -4,7 +4,7 @@
  */
 
 import { type Run, servedMs } from "../processes.ts";
-import { STEP_WAITS } from "../setbacks.ts";
+import { STEP_WAITS } from "../../../../common/base/time/step-waits.ts";
 
 /** No parked range waits so long that an older stop could matter to it. */
 const STOP_MEMORY_MS = 3 * STEP_WAITS.crashTrial.maxMs;

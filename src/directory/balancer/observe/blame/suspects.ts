@@ -2,7 +2,7 @@
  * The verdicts that crashes lead to, and the times by which they are reached (law 44).
  */
 
-import { waitAfter } from "../setbacks.ts";
+import { waitAfter } from "../../../../common/base/time/step-waits.ts";
 
 /** What a node's own crashes have earned it. */
 export interface NodeBlame {

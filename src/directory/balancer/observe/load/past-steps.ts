@@ -4,21 +4,20 @@
  * only if the planner then wants the same step again.
  */
 
+import type { Split } from "../../step.ts";
 import { type Setback, Setbacks } from "../setbacks.ts";
 import { LOAD_WINDOW_MS } from "./loads.ts";
 
-/** Twice the parts of one split. A range that keeps growing at one end has ever more. */
-const PARTS_MAX = 64;
-/** A range that is moved again so soon after its wait has not stayed where it was sent. */
-const AGAIN_MS = 3 * LOAD_WINDOW_MS;
+/** A step that is needed so long after the last one's wait is for a new cause, and begins a row. */
+const AGAIN_MS = 10 * LOAD_WINDOW_MS;
 
 export type SplitReason = "load" | "size";
 
 export interface PastSplit {
-  /** The ranges that have come of it, the oldest first. */
-  readonly partIds: Set<string>;
-  /** Of the whole. */
-  readonly bytes: number;
+  /** What a part must fall below: the whole's bytes, or the least share of the load in its row. */
+  readonly before: number;
+  /** The first two ranges that have come of it. Empty until the owner has agreed. */
+  partIds: readonly string[];
 }
 
 export class PastSteps {
@@ -29,37 +28,30 @@ export class PastSteps {
   };
   readonly #moves = new Setbacks<undefined>("loadMove");
 
-  /** Returns undefined unless the planner has split the range off, or split something off it. */
-  splitOf(rangeId: string, reason: SplitReason): Setback<PastSplit> | undefined {
+  /** Returns undefined unless the range has come of one of the planner's recent splits. */
+  splitOf(rangeId: string, reason: SplitReason, nowMs: number): Setback<PastSplit> | undefined {
     const split = this.#splits[reason].of(rangeId);
-    return split !== undefined && split.facts.partIds.size > 1 ? split : undefined;
+    return split?.facts.partIds.length && nowMs < split.untilMs + AGAIN_MS ? split : undefined;
   }
 
   moveOf(rangeId: string): Setback<undefined> | undefined {
     return this.#moves.of(rangeId);
   }
 
-  /** `isRepeat`: the range's last split has not helped. */
-  noteSplit(
-    rangeId: string,
-    { bytes, isRepeat, reason }: { reason: SplitReason; isRepeat: boolean; bytes: number },
-    nowMs: number,
-  ): void {
-    if (!isRepeat) this.#splits[reason].clear(rangeId);
-    this.#splits[reason].note(rangeId, { partIds: new Set([rangeId]), bytes }, nowMs);
+  noteSplit({ amount = 0, isRepeat, rangeId }: Split, reason: SplitReason, nowMs: number): void {
+    const splits = this.#splits[reason];
+    if (isRepeat !== true) splits.clear(rangeId);
+    const least = reason === "load" ? splits.of(rangeId)?.facts.before : undefined;
+    splits.note(rangeId, { before: Math.min(amount, least ?? amount), partIds: [] }, nowMs);
   }
 
-  /** The ranges before and after a split, whoever has asked for it. The left one comes first. */
+  /** The two ranges after a split, whoever has asked for it. The left one keeps its id. */
   noteParts(rangeIds: readonly string[]): void {
     for (const splits of Object.values(this.#splits)) {
       const split = splits.of(rangeIds[0] ?? "");
       if (split === undefined) continue;
-      const { partIds } = split.facts;
-      for (const rangeId of rangeIds) {
-        splits.set(rangeId, split);
-        partIds.add(rangeId);
-      }
-      for (const oldestId of partIds) if (partIds.size > PARTS_MAX) partIds.delete(oldestId);
+      if (split.facts.partIds.length === 0) split.facts.partIds = rangeIds;
+      for (const rangeId of rangeIds) splits.set(rangeId, split);
     }
   }
 

@@ -62,11 +62,8 @@ export interface Unhelpful {
 
 /** The count and the wait hold if the split turns out not to have helped. */
 export interface LastSplit extends Unhelpful {
-  /** Of all its parts together, now. */
-  readonly load: Vector;
-  readonly bytes: number;
-  /** Of the range that was split. */
-  readonly bytesBefore: number;
+  /** The share of the load, or the bytes, that it was to divide. */
+  readonly amount: number;
 }
 
 export interface LoadedNode {

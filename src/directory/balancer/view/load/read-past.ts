@@ -2,7 +2,6 @@
  * What has come of the load planner's earlier steps for one range.
  */
 
-import { plus, ZERO } from "../../observe/load/loads.ts";
 import type { LoadWindows } from "../../observe/load/windows.ts";
 import type { ViewSource } from "../read-cluster.ts";
 import { STORED_BYTES } from "./node-loads.ts";
@@ -20,20 +19,19 @@ export function pastOf(
     // The last move has yet to show whether it helps.
     unhelpfulMoves: count > 1 && waitMs > 0 ? { count: count - 1, waitMs } : undefined,
     lastSplit(reason) {
-      const split = past.splitOf(rangeId, reason);
+      const split = past.splitOf(rangeId, reason, nowMs);
       if (split === undefined) return undefined;
-      let load = ZERO;
-      for (const partId of new Set([...split.facts.partIds, rangeId])) {
+      const { before, partIds } = split.facts;
+      // The parts may have grown since, or their sizes may not have been reported yet.
+      const sizes = (reason === "size" ? partIds : []).map((partId) => {
         const record = shard.rangesById.get(partId)?.record;
-        load = plus(load, (record && loads.windowOf(record)?.mean) ?? ZERO);
-      }
-      return {
-        count: split.count,
-        waitMs: Math.max(0, split.untilMs - nowMs),
-        load,
-        bytes: load[STORED_BYTES] ?? 0,
-        bytesBefore: split.facts.bytes,
-      };
+        return (record && loads.windowOf(record)?.mean[STORED_BYTES]) ?? 0;
+      });
+      const amount = Math.max(
+        before,
+        sizes.reduce((a, b) => a + b, 0),
+      );
+      return { count: split.count, waitMs: Math.max(0, split.untilMs - nowMs), amount };
     },
   };
 }

@@ -3,7 +3,7 @@
  * share these rules.
  */
 
-import { waitAfter } from "../../observe/setbacks.ts";
+import { waitAfter } from "../../../../common/base/time/step-waits.ts";
 import type { NodeView } from "../cluster.ts";
 import type { CopiedRange, CopiesView } from "../copies.ts";
 

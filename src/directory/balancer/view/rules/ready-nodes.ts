@@ -11,7 +11,7 @@ import {
   type RangeReadiness,
   READINESS_TUNING as TUNING,
 } from "../../observe/readiness/fitness.ts";
-import { STEP_WAITS, waitAfter } from "../../observe/setbacks.ts";
+import { STEP_WAITS, waitAfter } from "../../../../common/base/time/step-waits.ts";
 
 type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf" | "isStopPaced">;
 type Node = Pick<NodeView, "nodeId">;

@@ -101,14 +101,13 @@ export class Executor {
     const { kind, rangeId, reason } = step;
     const slot = slotOf(shard, rangeId);
     const keyspace = keyspaceOf(shard, slot).terms.name;
-    const { record } = slot;
-    const ownerId = record.owner?.nodeId;
+    const ownerId = slot.status.owner?.nodeId;
     const isForLoad = reason === "load" || kind === "split";
     const grants = batch.filter(isGrant);
     const why = isForLoad ? "load" : grants[0]?.reason;
     if (!(await this.submit(commandOf(shard, step, batch), why))) return false;
     if (reason === "rest") return true;
-    if (isForLoad) this.#advisor.noteStep(keyspace, step, record, nowMs);
+    if (isForLoad) this.#advisor.noteStep(keyspace, step, nowMs);
     if (isGrant(step)) this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + batch.length;
     const from = listed(batch.map((one) => ("toNodeId" in one ? one.fromNodeId : ownerId)));
     const to = listed(batch.map((one) => ("toNodeId" in one ? one.toNodeId : undefined)));

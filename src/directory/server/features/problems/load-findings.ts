@@ -1,5 +1,5 @@
 /**
- * The busy or large ranges that balancing by load cannot spread (law 59).
+ * Hot edges, and the ranges whose splits or moves for load have not helped (law 59).
  */
 
 import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
@@ -12,7 +12,9 @@ export function* loadFindings(source: ViewSource): Generator<Finding> {
   // An older server could not list a problem of this kind.
   if (source.root.version < DURABILITY_VERSION) return;
   for (const keyspace of source.shard.keyspaces.values()) {
-    const findings = source.advisor?.findingsOf(source, keyspace) ?? [];
+    const findings = (source.advisor?.findingsOf(source, keyspace) ?? []).filter(
+      ({ kind, steps }) => kind === "appendOnly" || steps !== undefined,
+    );
     const [first] = findings;
     if (first === undefined) continue;
     const { name } = keyspace.terms;
