@@ -22,7 +22,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       test/sim test/invariants`,
     tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
       sim/gray/overload/mutants sim/heartbeats/mutants sim/data/tools/mutants
-      sim/data/fleet/mutants week`,
+      sim/data/fleet/mutants sim/planner/seeds week`,
     hasSeeds: true,
   },
   {

@@ -156,7 +156,8 @@ export class LoadAdvisor {
     const found = new Map(
       [...(last?.found ?? [])].filter(([, one]) => atMs - one.atMs < FINDING_MS),
     );
-    for (const finding of findings) {
+    // Of two findings about one range, the first says more.
+    for (const finding of findings.toReversed()) {
       if (found.size < FINDINGS_MAX || found.has(finding.rangeId))
         found.set(finding.rangeId, { finding, atMs });
     }

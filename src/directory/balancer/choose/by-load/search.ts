@@ -93,15 +93,16 @@ class Reshaping {
   splitByLoad(node: Weighed): void {
     const large = [...this.#moves.rangesAbove(node, TUNING.splitAbove)];
     if (large.length === 0) return;
+    for (const { rangeId, unhelpfulMoves: steps } of large)
+      if (steps !== undefined) this.findings.push({ kind: "keepsMoving", rangeId, steps });
     let least = this.#moves.mustWait(node) ? TUNING.splitAtOnceAbove : TUNING.splitAbove;
     for (const range of large) {
       // A range that is large only for a small node can move to another as it is.
       const usual = this.#scales.part(range.load?.mean ?? []) * this.#scales.nodes.length;
       const size = Math.min(this.#scales.size(node, range), usual);
       if (size <= least) return;
-      const { rangeId, unhelpfulMoves: steps } = range;
+      const { rangeId } = range;
       const kind = unsplittable(range);
-      if (steps !== undefined) this.findings.push({ kind: "keepsMoving", rangeId, steps });
       if (kind !== undefined) this.findings.push({ kind, rangeId });
       else if (this.#split(range, "load", size / TUNING.partSize)) least = TUNING.splitAtOnceAbove;
     }
