@@ -107,5 +107,6 @@ test("a range waits for the unfinished losses of its keys, and for no others", a
   await timers.advance(50);
   expect(heard.splice(0)).toEqual(["acquired a-m", "acquired m-z"]);
   await timers.advance(200);
-  expect(heard).toEqual(["lost a-m", "acquired a-c", "lost a-c", "acquired f-g"]);
+  // The lease on a-c has ended while it waited, so it is never loaded.
+  expect(heard).toEqual(["lost a-m", "acquired f-g"]);
 });

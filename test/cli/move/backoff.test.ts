@@ -73,7 +73,9 @@ test("balancing sends a node whose copies fail ever fewer, and says so", async (
   const movers = new Movers();
   const { operator } = movers;
   await movers.start("a");
-  await operator.must("keyspace create kv --placement auto --data local --kind hash --partitions 200");
+  await operator.must(
+    "keyspace create kv --kind hash --placement auto --data local --partitions 99",
+  );
   await operator.wait(10_000);
   movers.slow = () => ({ event: "failed", why: "b does not answer" });
   await movers.start("b");

@@ -42,7 +42,7 @@ test("a dead owner is a problem, until the suggested command has run", async () 
   const { line, listed } = await statusOf(placed);
   expect(line).toBe("degraded,rangesUnowned 3,rangesUngranted 1");
   await placed.join("b");
-  const [, command = ""] = there(/`cadastre (.*)`/.exec(there(listed[0]).remedy));
+  const command = there(there(listed[0]).remedy.split(/`cadastre |`/)[1]);
   expect((await placed.cli(command)).exitCode).toBe(0);
   await placed.until({ b: 4 });
   expect((await statusOf(placed)).line).toBe("healthy");

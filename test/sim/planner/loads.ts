@@ -1,5 +1,5 @@
 /**
- * The loads of the planner's checker. Each is steady in its kind, although the keys of an edge move.
+ * The loads of the planner's checker. Each is steady, although the keys of an edge move.
  */
 
 import type { Prng } from "../../../src/common/base/prng.ts";

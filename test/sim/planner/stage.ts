@@ -171,7 +171,7 @@ export class Stage {
     const agent = this.#http.agent() as ReturnType<MemoryHttp["agent"]> & {
       dial: (dial: Dial) => void;
     };
-    const { dial } = agent;
+    const dial = agent.dial.bind(agent);
     agent.dial = (one) => {
       const cut = this.#cuts.get(`${id} ${one.endpoint.host}`);
       if (cut === undefined) dial(one);

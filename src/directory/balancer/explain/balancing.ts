@@ -5,6 +5,7 @@
 import type { Step } from "../step.ts";
 import type { Finding, LoadPlan, LoadState } from "../view/load/picture.ts";
 import { named } from "./crashes.ts";
+import { secondsText } from "./local-data.ts";
 
 /** Nodes that one message names. */
 const NAMED_MAX = 5;
@@ -64,7 +65,7 @@ export function findingText({ kind, steps }: Finding): string {
   if (steps === undefined) return FINDING_TEXTS[kind];
   const noun = kind === "keepsMoving" ? "move" : "split";
   const past = steps.count === 1 ? `a ${noun}` : `${steps.count} ${noun}s`;
-  const wait = `after ${past} that did not help, the next waits ${Math.ceil(steps.waitMs / 1_000)}s`;
+  const wait = `after ${past} that did not help, the next waits ${secondsText(steps.waitMs)}`;
   return FINDING_TEXTS[kind].replace("; ", ` (${wait}); `);
 }
 

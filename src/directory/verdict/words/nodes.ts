@@ -1,4 +1,6 @@
-/** The problems of storage nodes, and of the state that they report. */
+/**
+ * The problems of storage nodes, and of the state that they report.
+ */
 
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import { counted, processName, type Words } from "./phrases.ts";

@@ -1,4 +1,6 @@
-/** Forecasts, and other things that harm no request yet. */
+/**
+ * Forecasts, and other things that harm no request yet.
+ */
 
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import { counted, processName, SERVER_SUBJECT, type Words } from "./phrases.ts";

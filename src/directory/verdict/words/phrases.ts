@@ -1,4 +1,6 @@
-/** What the words of all problems share. */
+/**
+ * What the words of all problems share.
+ */
 
 /** The facts of a finding that its words may use. */
 export interface Facts {

@@ -1,4 +1,6 @@
-/** The problems of keyspaces and their ranges. */
+/**
+ * The problems of keyspaces and their ranges.
+ */
 
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import { counted, digits, type Words } from "./phrases.ts";

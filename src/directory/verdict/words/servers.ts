@@ -1,4 +1,6 @@
-/** The problems of servers and their groups. */
+/**
+ * The problems of servers and their groups.
+ */
 
 import { groupName, type Words } from "./phrases.ts";
 

@@ -8,6 +8,9 @@ import { bytesMap, type OrderedMap } from "../../../common/base/collections/orde
 import { joinSpans, type Span, spansOverlap } from "../../../common/base/span.ts";
 import type { KeyspaceSpan } from "../../../common/wire/api.ts";
 
+/** A range fails at once if it comes back while an earlier listener has hung for so long. */
+const HUNG_MS = 300_000;
+
 interface Loss {
   readonly span: Span;
   readonly done: Promise<unknown>;
@@ -18,11 +21,13 @@ interface Loss {
 export class PendingLosses {
   /** Disjoint, by start key: losses that overlap are joined into one. */
   readonly #byKeyspace = new Map<string, OrderedMap<Bytes, Loss>>();
+  readonly #added = new WeakSet<KeyspaceSpan>();
 
   /** `listeners` must not reject. */
   add(range: KeyspaceSpan, listeners: Promise<unknown>, nowMs: number = Infinity): void {
     const losses = this.#byKeyspace.get(range.keyspace) ?? bytesMap();
     this.#byKeyspace.set(range.keyspace, losses);
+    this.#added.add(range);
     const earlier = this.#find(range);
     for (const { span } of earlier) losses.delete(span.startKey);
     const [span = range.span] = joinSpans([range.span, ...earlier.map((loss) => loss.span)]);
@@ -34,9 +39,14 @@ export class PendingLosses {
     losses.set(span.startKey, { span, done, sinceMs: Math.min(nowMs, oldestMs(earlier)) });
   }
 
-  /** Since when listeners for any of these keys have been pending. Infinity: none are. */
-  sinceMs(range: KeyspaceSpan): number {
-    return oldestMs(this.#find(range));
+  /** Whether this very object was ever added. A later lease on its keys is another one. */
+  has(range: KeyspaceSpan): boolean {
+    return this.#added.has(range);
+  }
+
+  /** Whether listeners for any of these keys have been pending for too long. */
+  isHung(range: KeyspaceSpan, nowMs: number): boolean {
+    return nowMs - oldestMs(this.#find(range)) >= HUNG_MS;
   }
 
   overlapping(range: KeyspaceSpan): Promise<unknown>[] {

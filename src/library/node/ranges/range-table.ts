@@ -34,8 +34,6 @@ import { type Preparation, RangeEntry, type RangeStatus } from "./range-entry.ts
 import { entryOf, overlapping, RangeIndex, rangeOf } from "./range-index.ts";
 
 const RELOAD_AGAIN_MS = 2_000;
-/** A range fails at once if it comes back while an earlier listener has hung for so long. */
-const HUNG_MS = 300_000;
 const HUNG_BEFORE = { why: "an earlier acquired or lost listener for its keys has not returned" };
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
@@ -66,7 +64,6 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   readonly losing: PendingLosses = new PendingLosses();
   readonly #parts: RangeTableParts;
   readonly #handOverParts: HandOverParts;
-  readonly #lost = new WeakSet<LeasedRange>();
   #stopping: Promise<void> | undefined;
 
   constructor(parts: RangeTableParts) {
@@ -214,17 +211,17 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   #acquire(entry: RangeEntry): void {
     const { client, clock, keyspaces, stopped } = this.#parts;
-    entry.range = new LeasedRange(entry.range, client);
-    const { range } = entry;
+    const range = new LeasedRange(entry.range, client);
+    entry.range = range;
     const earlier = [keyspaces.whenFresh(), ...this.losing.overlapping(range)];
     this.#beginPreparation(entry, async () => {
-      const isBlocked = clock.nowMs() - this.losing.sinceMs(range) >= HUNG_MS;
+      const isBlocked = this.losing.isHung(range, clock.nowMs());
       if (isBlocked) this.#setFailure(entry, range, HUNG_BEFORE);
       for (const one of earlier) await one;
       if (isBlocked) this.#setFailure(entry, range, undefined);
       // A load for a lease that has ended meanwhile would only hold up the next one.
-      const isOver = earlier.length > 1 && this.#lost.has(range);
-      return isOver || stopped.aborted || this.isClosing ? "skipped" : this.#prepare(entry, range);
+      if (earlier.length > 1 && this.losing.has(range)) return "skipped";
+      return stopped.aborted || this.isClosing ? "skipped" : this.#prepare(entry, range);
     });
   }
 
@@ -297,7 +294,6 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const loadingSinceMs = isLoad ? this.unsettled.get(range.rangeId) : undefined;
     this.unsettled.delete(range.rangeId);
     this.#abortSignals(entry);
-    if (preparation !== undefined) this.#lost.add(range);
     const call = async (): Promise<void> => {
       if ((await preparation) === "skipped") return;
       await this.#parts.participants.call({ name: "lost", subject: range, entry });

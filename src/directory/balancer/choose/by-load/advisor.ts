@@ -36,7 +36,7 @@ interface Turn {
   readonly atMs: number;
   readonly cursor: Bytes;
   readonly progress: Progress;
-  /** By range id: the latest finding. */
+  /** By range id and kind: the latest finding. */
   readonly found: ReadonlyMap<string, { readonly finding: Finding; readonly atMs: number }>;
 }
 
@@ -156,10 +156,9 @@ export class LoadAdvisor {
     const found = new Map(
       [...(last?.found ?? [])].filter(([, one]) => atMs - one.atMs < FINDING_MS),
     );
-    // Of two findings about one range, the first says more.
-    for (const finding of findings.toReversed()) {
-      if (found.size < FINDINGS_MAX || found.has(finding.rangeId))
-        found.set(finding.rangeId, { finding, atMs });
+    for (const finding of findings) {
+      const id = `${finding.rangeId} ${finding.kind}`;
+      if (found.size < FINDINGS_MAX || found.has(id)) found.set(id, { finding, atMs });
     }
     this.#turns.set(keyspace, { atMs, cursor: reader.cursor, progress, found });
     for (const step of steps) if ("toNodeId" in step) loads.windows.keep(step.rangeId);

@@ -19,6 +19,7 @@ export function* loadFindings(source: ViewSource): Generator<Finding> {
     if (first === undefined) continue;
     const { name } = keyspace.terms;
     const why = divided(`in range ${first.rangeId}, ${findingText(first)}`);
-    yield { kind: "rangesUneven", subject: name, keyspace: name, count: findings.length, ...why };
+    const { size: count } = new Set(findings.map(({ rangeId }) => rangeId));
+    yield { kind: "rangesUneven", subject: name, keyspace: name, count, ...why };
   }
 }

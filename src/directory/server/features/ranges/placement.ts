@@ -77,11 +77,14 @@ export function explanationOf(
   const setback =
     isBalanced && copied && balanceSetbackText(copies, copies.rangeOf(keyspace, slot));
   const findings = isBalanced ? source.advisor?.findingsOf(source, keyspace) : undefined;
-  const finding = findings?.find(({ rangeId }) => rangeId === range.rangeId);
+  const found = findings
+    ?.filter(({ rangeId }) => rangeId === range.rangeId)
+    .map(findingText)
+    .join("; also, ");
   return {
     ...explanation,
     ...(setback && { reason: "balanceWaits", message: setback }),
-    ...(finding && { reason: explanation.reason, message: findingText(finding) }),
+    ...(found && { reason: explanation.reason, message: found }),
     holderNodeId: range.holder?.nodeId,
     rules: automatic && verdicts(cluster, automatic, range),
   };
