@@ -22,8 +22,12 @@ import { checkLimits } from "./errors.ts";
 import { NodeAgent } from "./http/client/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
 import { OpenCount } from "./observe/open-count.ts";
+import { measurePauses } from "./fence/process/loop-pauses.ts";
 import { onSignals } from "./signals.ts";
 import { keepTickShape } from "./tick-shape.ts";
+
+/** Only pauses of 400 ms or more can endanger a lease, and an idle node should wake rarely. */
+const PAUSE_RESOLUTION_MS = 250;
 
 const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
   timeoutMs: true,
@@ -128,6 +132,9 @@ export function connect(
     },
     startRenewalThread: () => startRenewalThread(currentEndpoints(client), { tls }),
     onSignals,
+    watchPauses: (stopped) => measurePauses(PAUSE_RESOLUTION_MS, stopped),
+    // A supervisor takes an exit with 0 for the end of the work, and starts no new process.
+    onUnheardFailure: () => void (process.exitCode ||= 1),
     onHttpListener: () => {},
     onClosed: connections.add(log),
   };

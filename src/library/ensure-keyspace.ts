@@ -26,6 +26,7 @@ const CHOICES = {
   data: ["none", "shared", "local"],
   mode: ["exclusive", "affinity"],
   placement: ["auto", "manual"],
+  balanceBy: ["count", "load"],
 } as const satisfies { [Name in keyof KeyspaceOptions]: readonly KeyspaceOptions[Name][] };
 const READY_POLLS_MAX = 200;
 

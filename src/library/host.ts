@@ -51,6 +51,10 @@ export interface Host {
   startRenewalThread(): RenewalThread | undefined;
   /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */
   onSignals(signals: readonly NodeJS.Signals[], leave: () => Promise<boolean>): () => void;
+  /** Measures the event loop's pauses until the signal. Absent in virtual time. */
+  readonly watchPauses?: (stopped: AbortSignal) => () => number;
+  /** A node has stopped by itself, and the application does not listen for that. */
+  readonly onUnheardFailure?: () => void;
   /** Reports that the node at this address has an HTTP handler. */
   onHttpListener(address: string, listener: RequestListener | Server): void;
 }

@@ -175,7 +175,13 @@ const ranges = array(record({ span, ticket: payload, ...deadline, ...epochs, ...
 const placed = { keyspace: constant("k"), span, epochFloor: id };
 const drops = array(record({ ...placed, ticket: payload, stamp: id }), short);
 const counts = { copiedBytes: fc.nat(2), totalBytes: id, backlogBytes: fc.nat(2) };
-const used = record({ id: fc.string(), requests: id, networkBytes: id, storedBytes: id });
+const used = record({
+  id: fc.string(),
+  requests: id,
+  networkBytes: id,
+  storedBytes: id,
+  middleKey: payload,
+});
 const levels = { maxRequestsPerSecond: id, freeBytes: fc.nat(2), storedBytes: id };
 const spans = array(record({ ...placed, epoch: id, isCopy: fc.boolean() }), short);
 const ofStore = {

@@ -109,6 +109,7 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     rangeCount: keyspace.uncounted ? null : String(keyspace.rangeCount),
     unownedCount: keyspace.uncounted ? null : String(keyspace.unownedCount),
     ...mapSettings(({ byDefault }, name) => keyspace[name] ?? byDefault ?? null),
+    splitBytes: String(keyspace.splitBytes ?? 0),
     ...(keyspace.pendingMinInSync ? { pendingMinInSync: keyspace.pendingMinInSync } : {}),
     deleting: keyspace.deleting === true,
   };

@@ -5,6 +5,7 @@
 
 import {
   COPIES_VERSION,
+  DURABILITY_VERSION,
   KEYSPACE_FIELDS_VERSION,
   MOVES_VERSION,
   PLACEMENT_VERSION,
@@ -48,8 +49,19 @@ export interface TenantSettings {
   readonly tenantFields?: number | undefined;
 }
 
+export type BalanceBy = "count" | "load";
+
+/** What automatic placement evens out. */
+export interface BalanceSettings {
+  /** With "load", busy ranges are split and moved, and idle ones merged. Default "count". */
+  readonly balanceBy?: BalanceBy | undefined;
+  /** With `balanceBy: "load"`: a range of more bytes is split too. Default 0: never by size. */
+  readonly splitBytes?: number | undefined;
+}
+
 /** The settings that a keyspace may be created with, and that an update may change. */
-export interface OptionalSettings extends PlacementSettings, CopySettings, TenantSettings {
+export interface OptionalSettings
+  extends PlacementSettings, CopySettings, TenantSettings, BalanceSettings {
   /** Copies of each range, the owner's included. Default 1. */
   readonly replicas?: number | undefined;
 }
@@ -65,12 +77,13 @@ export type CompleteSettings = {
 export type SettingValues =
   | { readonly kind: "count"; readonly min: number; readonly max: number; readonly what: string }
   | { readonly kind: "duration"; readonly max: number }
-  | { readonly kind: "word"; readonly words: readonly string[] }
+  | { readonly kind: "word"; readonly words: readonly string[]; readonly wirePrefix?: string }
+  | { readonly kind: "size" }
   | { readonly kind: "character" }
   | { readonly kind: "labels" };
 
 export interface Setting<Default = OptionalSettings[SettingName]> {
-  /** Names it in the log and in snapshots. It is below 100, and is never reused. */
+  /** Names it in the log and in snapshots. No other field of the record has it, or ever had. */
   readonly tag: number;
   readonly values: SettingValues;
   /** undefined: the default depends on other settings. */
@@ -96,6 +109,7 @@ const COPY_COUNT = {
   what: "a number of copies",
 } as const;
 const AUTOMATIC_PLACEMENT = [PLACEMENT_VERSION, "automatic placement"] as const;
+const BALANCE_SETTINGS = [DURABILITY_VERSION, "balancing as a setting of the keyspace"] as const;
 
 export const KEYSPACE_SETTINGS: SettingsTable = {
   placement: {
@@ -164,6 +178,23 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     needs: [KEYSPACE_FIELDS_VERSION, "a number of tenant fields"],
     flag: "--tenant-fields <n>",
     help: "keep together all tuple keys with the same first n elements; 0 turns that off",
+  },
+  balanceBy: {
+    tag: 100,
+    values: { kind: "word", words: ["count", "load"], wirePrefix: "BY_" },
+    byDefault: "count",
+    needs: BALANCE_SETTINGS,
+    flag: "--balance-by <measure>",
+    help: "what automatic placement evens out (initially count)",
+  },
+  splitBytes: {
+    tag: 102,
+    values: { kind: "size" },
+    byDefault: 0,
+    hasPresence: true,
+    needs: BALANCE_SETTINGS,
+    flag: "--split-above <size>",
+    help: "with --balance-by load: split larger ranges; 0 turns it off",
   },
 };
 

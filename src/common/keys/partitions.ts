@@ -4,9 +4,10 @@
  */
 
 import type { Bytes } from "../base/bytes.ts";
+import { type Span, spanContains, WHOLE_SPAN } from "../base/span.ts";
 import { SLOT_COUNT } from "./hash/redis-slot.ts";
 import type { HashFunction } from "./position.ts";
-import { TOKEN_MIN, tokenToKey } from "./token.ts";
+import { keyToToken, TOKEN_MAX, TOKEN_MIN, tokenToKey } from "./token.ts";
 
 /** Their boundaries fit into one DefineRanges, and each has a slot of Redis at least. */
 export const PARTITIONS_MAX = 10_000;
@@ -20,9 +21,25 @@ export function partitionBounds(hashFunction: HashFunction, count: number): Byte
   if (!Number.isInteger(count) || count < 1 || count > PARTITIONS_MAX) {
     throw new RangeError(`there cannot be ${count} partitions; give 1 to ${PARTITIONS_MAX}`);
   }
-  const [first, size] =
-    hashFunction === "crc16-redis" ? [0n, BigInt(SLOT_COUNT)] : [TOKEN_MIN, 2n ** 64n];
-  return Array.from({ length: count - 1 }, (_, at) =>
-    tokenToKey(first + (size * BigInt(at + 1)) / BigInt(count)),
+  return positionsIn(hashFunction, WHOLE_SPAN, count);
+}
+
+/** The ascending positions that divide the span into `count` equal parts, or into single tokens. */
+export function positionsIn(hashFunction: HashFunction, span: Span, count: number): Bytes[] {
+  const isSlots = hashFunction === "crc16-redis";
+  const lowest = isSlots ? 0n : TOKEN_MIN;
+  const beyond = isSlots ? BigInt(SLOT_COUNT) : TOKEN_MAX + 1n;
+  const tokenOf = (key: Bytes | undefined, otherwise: bigint): bigint => {
+    const token = key && keyToToken(key);
+    return token?.ok === true && token.value >= lowest && token.value < beyond
+      ? token.value
+      : otherwise;
+  };
+  const first = tokenOf(span.startKey, lowest);
+  const size = tokenOf(span.endKey, beyond) - first;
+  const parts = size < count ? Number(size) : count;
+  const keys = Array.from({ length: Math.max(0, parts - 1) }, (_, at) =>
+    tokenToKey(first + (size * BigInt(at + 1)) / BigInt(parts)),
   );
+  return keys.filter((key) => spanContains(span, key));
 }

@@ -27,7 +27,7 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
       {cluster.keyspaces.length === 0 && (
         <section>
           <h2>No keyspace yet</h2>
-          <Command line="cadastre keyspace create demo --split-at g,m,t" />
+          <Command line="cadastre keyspace create demo --split-at g,m,t --placement auto" />
         </section>
       )}
       {shown.map((keyspace) => (

@@ -97,6 +97,7 @@ export async function openNode<Node>(
       epochs: options.epochs ?? data,
       ...usersOf(life, observer),
       ...attachment?.seatOptions,
+      longestPauseMs: host.log && host.watchPauses?.(stopped),
       voidProof: () => data.voidProof(),
       openSender: renewals?.openSender,
       onEvent: (event) => {

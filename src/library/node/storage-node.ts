@@ -370,7 +370,9 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     await limited(Promise.all(last), host.timers, LAST_LISTENERS_MS);
     await release(this.seat.hasLeft).catch(warn);
     this.#unsubscribe();
-    if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);
+    const isUnheard = this.#failure !== undefined && this.listenerCount("stopped") === 0;
+    if (isUnheard) warn(this.#failure);
+    if (isUnheard) host.onUnheardFailure?.();
     void life.participants.call({ name: "stopped", subject: this.#failure });
   }
 

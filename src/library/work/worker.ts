@@ -28,7 +28,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
   readonly keyspace: string;
   readonly #node: StorageNode;
 
-  private constructor(node: StorageNode, keyspace: string, { log }: Host) {
+  private constructor(node: StorageNode, keyspace: string, { log, onUnheardFailure }: Host) {
     super();
     this.id = node.id;
     this.keyspace = keyspace;
@@ -40,7 +40,9 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
       if (!this.emit("warning", error) && log === undefined) process.emitWarning(shownError(error));
     });
     node.on("stopped", (error) => {
-      if (!this.emit("stopped", error) && error !== undefined) node.emit("warning", error);
+      if (this.emit("stopped", error) || error === undefined) return;
+      node.emit("warning", error);
+      onUnheardFailure?.();
     });
   }
 

@@ -148,7 +148,7 @@ test("with a minimum above 1, a mover of 0.2.0 gets neither a range nor a copy",
   const movers = await cluster("--split-at g,m --replicas 2 --min-in-sync 2", "");
   movers.says.set("a", { protocol: undefined });
   await movers.start("a");
-  expect(await explained(movers)).toContain("a lacks the mover of 0.3.0");
+  expect(await explained(movers)).toContain("a lacks the mover of a current library node");
   await movers.start("b");
   expect(await layoutAfter(movers, 15_000)).toBe("b: b: b:");
   expect(await explained(movers)).toContain("no legal target, as a lacks");

@@ -50,7 +50,7 @@ export async function findKeyspace(
   if (only === undefined) {
     throw new CliError({
       message: "there is no keyspace yet",
-      remedy: "create one: cadastre keyspace create NAME",
+      remedy: "create one: cadastre keyspace create NAME --placement auto",
       exit: EXIT.notFound,
     });
   }
@@ -77,7 +77,9 @@ function noSuchKeyspace(name: string, keyspaces: readonly KeyspaceRecord[]): Cli
   return new CliError({
     message: `there is no keyspace "${name}"`,
     remedy:
-      keyspaces.length === 0 ? `create it: \`${commandLine("keyspace create", [name])}\`` : remedy,
+      keyspaces.length === 0
+        ? `create it: \`${commandLine("keyspace create", [name], { placement: "auto" })}\``
+        : remedy,
     exit: EXIT.notFound,
   });
 }

@@ -1,6 +1,7 @@
-// The options of `keyspace update` that say how the keyspace is balanced. They go to the cluster
-// in a call of their own, because they need a later cluster version than the other options.
+// The options that say how a keyspace is balanced. `keyspace update` sends them in the balancer's
+// own call, so that they take effect together with `--balancer`.
 import { type Command, Option } from "commander";
+import type { Placement } from "../../../common/base/keyspace-settings.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type {
@@ -9,7 +10,6 @@ import type {
   UpdateBalancingRequest,
 } from "../../../common/wire/api.ts";
 import { usageError } from "../../messages/failure.ts";
-import { parseSize } from "../move/sizes.ts";
 
 export interface Options {
   readonly balanceBy?: BalanceBy;
@@ -20,14 +20,14 @@ export interface Options {
 type Settings = Omit<UpdateBalancingRequest, "requestId" | "keyspace">;
 
 export function addOptions(command: Command): void {
-  const by = new Option("--balance-by <measure>", "what automatic placement evens out");
   const mode = new Option("--balancer <mode>", "advise: only plan; see `balancer plan`");
-  command
-    .addOption(by.choices(["count", "load"]))
-    .addOption(mode.choices(["act", "advise"]))
-    .option("--split-above <size>", "by load: split larger ranges; 0 turns it off", (text) =>
-      text === "0" ? 0 : parseSize(text),
-    );
+  command.addOption(mode.choices(["act", "advise"]));
+}
+
+export function checkPlacement(options: Options, placement: Placement | undefined): void {
+  if (options.balanceBy === "load" && placement !== "auto") {
+    throw usageError("--balance-by: only for automatic placement", "add --placement auto");
+  }
 }
 
 /** undefined: no such option is given. */
@@ -46,9 +46,7 @@ export async function update(
 ): Promise<string[]> {
   const settings = settingsOf(options);
   if (settings === undefined) return [];
-  if (settings.balanceBy === "load" && placement !== "auto") {
-    throw usageError("--balance-by: only for automatic placement", "add --placement auto");
-  }
+  checkPlacement(options, placement);
   await client.keyspaces.updateBalancing({ keyspace: name, ...settings }, call);
   return [`Keyspace ${name}: ${balancingText(settings)}.`];
 }

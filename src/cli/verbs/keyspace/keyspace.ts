@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { chosenSettings } from "../../../common/base/keyspace-settings.ts";
+import { chosenSettings, givenSettings } from "../../../common/base/keyspace-settings.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import { CoordinationError } from "../../../library/client/errors.ts";
@@ -47,7 +47,7 @@ import { type VerbWorld, withConnection } from "../../verb-world.ts";
 /** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
 const PARTITIONS_DEFAULT = 64;
 
-interface CreateOptions extends PlacementOptions, copies.Options {
+interface CreateOptions extends PlacementOptions, balancing.Options, copies.Options {
   readonly kind: KeyspaceKind;
   readonly hashFunction?: HashFunction;
   readonly partitions?: number;
@@ -74,7 +74,10 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
         .command("keyspace")
         .description("Create, update, delete, show and list keyspaces.");
       addExamples(keyspace, [
-        { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ranges" },
+        {
+          run: "npx cadastre keyspace create demo --split-at g,m,t --placement auto",
+          does: "four ranges",
+        },
         { run: "npx cadastre keyspace list", does: "show all keyspaces" },
       ]);
       registerCreate(keyspace, context, world);
@@ -153,9 +156,12 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
     (name, options) => createUnlessPresent(world, context, name, options, givenOptions(create)),
   );
   addExamples(create, [
-    { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ordered ranges" },
     {
-      run: "npx cadastre keyspace create ring --kind hash --lease 30s",
+      run: "npx cadastre keyspace create demo --split-at g,m,t --placement auto",
+      does: "four ordered ranges",
+    },
+    {
+      run: "npx cadastre keyspace create ring --kind hash --lease 30s --placement auto",
       does: "hashed keys, longer leases",
     },
   ]);
@@ -202,7 +208,7 @@ async function updateKeyspace(
   options: UpdateOptions,
 ): Promise<void> {
   const changesTerms = (options.lease ?? options.renew) !== undefined;
-  const given = settingsOfFlags(options);
+  const { balanceBy, splitBytes, ...given } = settingsOfFlags(options);
   const changesRecord = changesTerms || Object.keys(given).length > 0 || options.anyLabels === true;
   if (!changesRecord && !balancing.settingsOf(options)) {
     throw usageError("nothing to update", "give --lease, --renew or --placement");
@@ -244,7 +250,9 @@ async function updateKeyspace(
       ...balanced,
     ];
     context.print({
-      json: () => ({ keyspace: keyspaceJson(keyspace) }),
+      json: () => ({
+        keyspace: keyspaceJson({ ...keyspace, ...givenSettings({ balanceBy, splitBytes }) }),
+      }),
       text: () => lines.filter((line) => line !== undefined).join("\n"),
     });
   });
@@ -305,7 +313,8 @@ async function createKeyspace(
         `${durationToText(made.leaseDurationMs)} renewed every ` +
         `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, ` +
         [`data ${copies.dataText(made)}`, tenantsText(made) ?? []].flat().join(", ") +
-        (isAuto ? `, placement ${placementText(made)}.` : "."),
+        (isAuto ? `, placement ${placementText(made)}` : "") +
+        (made.balanceBy === "load" ? `, ${balancing.balancingText(made)}.` : "."),
     });
     for (const line of nextSteps(made)) context.note(line);
   });
@@ -317,6 +326,10 @@ function settingsOf(name: string, options: CreateOptions): Settings {
   if (kind === "range" && (hashFunction ?? options.partitions) !== undefined) {
     const flag = hashFunction === undefined ? "--partitions" : "--hash-function";
     throw usageError(`${flag}: only for hash keyspaces`, "add --kind hash, or leave it out");
+  }
+  balancing.checkPlacement(options, placement?.placement);
+  if (options.splitAbove && options.balanceBy !== "load") {
+    throw usageError("--split-above: only with balancing by load", "add --balance-by load");
   }
   const { replicas = 1 } = options;
   if (replicas > 1 && (data !== "local" || mode !== "exclusive")) {

@@ -42,7 +42,9 @@ export async function listKeyspaces(world: VerbWorld, context: CliContext): Prom
     });
     notePartial(context, partial);
     if (keyspaces.length === 0)
-      context.note("There are no keyspaces. Create one: cadastre keyspace create NAME");
+      context.note(
+        "There are no keyspaces. Create one: cadastre keyspace create NAME --placement auto",
+      );
   });
 }
 

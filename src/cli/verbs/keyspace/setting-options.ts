@@ -11,6 +11,7 @@ import {
 import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
 import { durationToText } from "../../render/duration.ts";
 import { gatherPairs } from "../directory/options.ts";
+import { parseSize } from "../move/sizes.ts";
 
 export function addSettingOptions(command: Command): void {
   for (const setting of Object.values(KEYSPACE_SETTINGS)) command.addOption(optionOf(setting));
@@ -31,6 +32,8 @@ export function optionOf({ flag, help, values }: Setting): Option {
       return option.argParser((text) => parseWholeNumber(text, values));
     case "duration":
       return option.argParser((text) => parseDelay(text, values.max));
+    case "size":
+      return option.argParser(parseSize);
     case "word":
       return option.choices(values.words);
     case "character":

@@ -34,8 +34,8 @@ const COPY_FINDINGS: Readonly<Record<string, readonly [cell: string, advice: str
   ],
   dataUnchecked: [
     "its data was not compared",
-    "A copy is compared only if its range keeps its owner meanwhile, and both nodes run 0.3.0 or " +
-      "later and reach each other. Run the check again.",
+    "A copy is compared only if its range keeps its owner meanwhile, and both nodes reach each " +
+      "other. Run the check again.",
   ],
   keptCopy: [
     "a copy was set aside",
@@ -48,6 +48,9 @@ const LEFTOVER_ADVICE =
   "The cluster never deletes data without a right, because the map may be what is wrong. If a " +
   "node was removed before it had deleted its old copies, docs/reference/nodes.md says how to " +
   "get rid of them.";
+
+const NONE_CHECKED =
+  "Checked no node, so nothing was compared. Only library nodes with a mover can be checked.";
 
 const COLUMNS = ["NODE", "KEYSPACE", "RANGE", "SPAN", "FINDING"].map((title) => ({ title }));
 
@@ -62,7 +65,7 @@ export function registerCheck(range: Command, context: CliContext, world: VerbWo
     .command("check")
     .description(
       "Compare the map with the data on the storage nodes. It deletes nothing. Exits 7 if they " +
-        "differ, or if a node with a mover could not be asked.",
+        "differ, if a node with a mover could not be asked, or if no node was checked.",
     )
     .option("--data", "also compare the contents of each range's copies, which reads all the data")
     .option(
@@ -88,7 +91,8 @@ async function checkRanges(
     const kinds = new KeyspaceKinds(client, call);
     await kinds.learn(findings.map(({ keyspace }) => keyspace));
     const isComplete = nodes.every(({ state }) => state === "reported" || state === "unsupported");
-    const ok = isComplete && findings.length === 0;
+    const isAnyChecked = nodes.some(({ state }) => state === "reported");
+    const ok = isComplete && isAnyChecked && findings.length === 0;
     context.print({
       json: () => ({
         ok,
@@ -153,7 +157,7 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
   );
   const kinds = new Set(nodes.flatMap(({ findings }) => findings.map(({ kind }) => kind)));
   const total = nodes.reduce((sum, { findingCount }) => sum + findingCount, 0);
-  const checked = countText(nodes.filter(({ state }) => state === "reported").length, "node");
+  const checkedCount = nodes.filter(({ state }) => state === "reported").length;
   const noun = kinds.has("dataUnchecked") ? "finding" : "difference";
   const found = total === 0 ? "no differences" : countText(total, noun);
   const shown = total > rows.length ? ` The first ${rows.length} are shown.` : "";
@@ -164,7 +168,9 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
     ),
     ...[...kinds].flatMap((kind) => COPY_FINDINGS[kind]?.[1] ?? []),
     ...(kinds.has("dataWithoutRight") ? [LEFTOVER_ADVICE] : []),
-    `Checked ${checked}: ${found}.${shown}`,
+    checkedCount === 0
+      ? NONE_CHECKED
+      : `Checked ${countText(checkedCount, "node")}: ${found}.${shown}`,
   ];
 }
 

@@ -1,5 +1,6 @@
 // The start of a storage node that the CLI runs. It waits for the servers' DNS name, for the
 // cluster and for its node id, says once what it waits for, and ends quietly on a signal.
+import type { Logger } from "../../../directory/replica/ports.ts";
 import { CoordinationError } from "../../../library/client/errors.ts";
 import type { WaitOptions } from "../../../library/client/until-available.ts";
 import { linkAborts } from "../../../library/client/wait.ts";
@@ -11,9 +12,12 @@ const RESOLVE_AGAIN_MS = 500;
 export class NodeStart {
   readonly #context: CliContext;
   readonly #announced = new Set<string>();
+  readonly #logger: Logger | undefined;
 
-  constructor(context: CliContext) {
+  /** With `-o json` a note prints nothing, so a process that has a log says it there. */
+  constructor(context: CliContext, logger?: Logger) {
     this.#context = context;
+    this.#logger = context.options.output === "json" ? logger : undefined;
   }
 
   /** Like `withConnection`, but waits while an `srv:` name has no records. */
@@ -66,7 +70,9 @@ export class NodeStart {
 
   #announce({ reason, refusal }: CoordinationError): void {
     const what = reason === "NODE_ID_TAKEN" ? "the node id" : "the cluster";
-    if (!this.#announced.has(what)) this.#context.note(`waiting for ${what}: ${refusal.message}`);
+    if (this.#announced.has(what)) return;
     this.#announced.add(what);
+    this.#context.note(`waiting for ${what}: ${refusal.message}`);
+    this.#logger?.warn("waiting", { for: what, why: refusal.message });
   }
 }

@@ -97,10 +97,10 @@ async function run(
   const { allowedHosts } = hosts.value;
   const ports = { ...flags, allowedHosts, drainMs, headerTimeoutMs, keepAliveMs };
   const { output, timeoutMs } = context.options;
-  const start = new NodeStart(context);
+  const format = output === "json" ? "json" : "pretty";
+  const logger = createServerLog({ serverName: flags.id, level: "info", format });
+  const start = new NodeStart(context, logger);
   await start.withConnection(world, async ({ endpoints, tls }) => {
-    const format = output === "json" ? "json" : "pretty";
-    const logger = createServerLog({ serverName: flags.id, level: "info", format });
     const cadastre = connect(endpoints, { timeoutMs, tls, logger: libraryLogger(logger) });
     const interrupt = world.catchInterrupt(logger);
     try {

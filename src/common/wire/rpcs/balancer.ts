@@ -17,8 +17,9 @@ import {
   requestId,
 } from "./common.ts";
 import type { GroupId } from "../../base/brands.ts";
+import type { BalanceBy } from "../../base/keyspace-settings.ts";
 
-export type BalanceBy = "count" | "load";
+export type { BalanceBy };
 
 const balanceBy = enumOf({ count: "BY_COUNT", load: "BY_LOAD" });
 const needs = () => [MOVES_VERSION, "controlling the balancer"] as const;

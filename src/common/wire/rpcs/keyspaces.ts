@@ -132,8 +132,14 @@ function codecOf(values: SettingValues): Codec<number> | Codec<string> | Codec<L
     case "count":
     case "duration":
       return uint32({ max: values.max });
-    case "word":
-      return enumOf(Object.fromEntries(values.words.map((word) => [word, word.toUpperCase()])));
+    case "size":
+      return uint64();
+    case "word": {
+      const { wirePrefix = "", words } = values;
+      return enumOf(
+        Object.fromEntries(words.map((word) => [word, wirePrefix + word.toUpperCase()])),
+      );
+    }
     case "character":
       return text({ max: 1, pattern: /^\p{ASCII}?$/u, form: "an ASCII character" });
     case "labels":
@@ -228,6 +234,12 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         if ((request.minInSync ?? 1) > (request.replicas ?? 1)) {
           const problem = `is above replicas (${request.replicas ?? 1}); lower it, or add replicas`;
           return new Flaw(problem, "min_in_sync");
+        }
+        if (request.balanceBy === "load" && request.placement !== "auto") {
+          return new Flaw("by load needs automatic placement; set placement too", "balance_by");
+        }
+        if (request.splitBytes && request.balanceBy !== "load") {
+          return new Flaw("needs balancing by load; set balance_by too", "split_bytes");
         }
         const leaseDurationMs = request.leaseDurationMs || LEASE_MS_DEFAULT;
         return (

@@ -7,7 +7,13 @@ import type { Epoch, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Span } from "../../base/span.ts";
 import { AMOUNT_MAX } from "../../base/usage.ts";
-import { ITEMS_MAX, NAME_CHARS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
+import {
+  ITEMS_MAX,
+  KEY_BYTES_MAX,
+  NAME_CHARS_MAX,
+  UNREADY_RANGES_MAX,
+  WHY_CHARS_MAX,
+} from "../limits.ts";
 import { type Codec, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, bytes, string, text, uint64 } from "../protobuf/scalars.ts";
@@ -48,6 +54,7 @@ export interface RangeActivity {
   readonly requests: number;
   readonly networkBytes: number;
   readonly storedBytes: number;
+  readonly middleKey?: Bytes | undefined;
 }
 
 export interface NodeActivity {
@@ -121,6 +128,7 @@ export const nodeActivity: Codec<NodeActivity> = message({
       requests: amount,
       networkBytes: amount,
       storedBytes: amount,
+      middleKey: optional(bytes(KEY_BYTES_MAX)),
     }),
     { max: ACTIVE_RANGES_MAX },
   ),

@@ -56,6 +56,9 @@ const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
   keepsMoving:
     "it has overloaded each node that it was moved to; give the nodes capacities that match " +
     "their speed, or add a larger one",
+  noSplitKey:
+    "it should be split, but its owner names no key in it; let a node on Heartbeat state " +
+    "middle_key in its activity, or split the range by hand",
   parked:
     "it keeps crashing its owners, so it stays without one until its next trial; " +
     "`cadastre explain range` has the evidence",

@@ -40,7 +40,7 @@ export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   silent: "has stopped renewing",
   storeFails: "has a failing store or is slow",
   newStore: "has a replaced store that `cadastre node re-onboard` has not accepted",
-  tooOld: "lacks the mover of 0.3.0 or later that --min-in-sync needs",
+  tooOld: "lacks the mover of a current library node, which --min-in-sync needs",
 };
 
 /** Nodes that one message names. */

@@ -18,7 +18,6 @@ import { mapSettings, type SettingValues } from "../../../common/base/keyspace-s
 import { tagged, type TaggedFields } from "../common/tagged-fields.ts";
 import { keyspaceProfile, type RootState } from "./state.ts";
 import {
-  BALANCE_MEASURES,
   type KeyspaceFields,
   type KeyspaceRecord,
   labelCodec,
@@ -29,9 +28,7 @@ const settingFields = mapSettings(({ tag, values }) => [tag, codecOf(values)] as
 
 export const keyspaceFieldsCodec: Codec<KeyspaceFields> = tagged<KeyspaceFields>({
   ...(settingFields as TaggedFields<StoredSettings>),
-  balanceBy: [100, oneOf(BALANCE_MEASURES)],
   adviseOnly: [101, bool],
-  splitBytes: [102, uint],
   splitKeys: [103, list(byteString)],
   isDeleting: [104, bool],
   purgesData: [105, bool],
@@ -44,6 +41,7 @@ function codecOf(values: SettingValues): Codec<unknown> {
   switch (values.kind) {
     case "count":
     case "duration":
+    case "size":
       return uint;
     case "word":
       return oneOf(values.words);

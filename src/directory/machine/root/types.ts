@@ -94,7 +94,9 @@ export interface StoredSettings extends Omit<OptionalSettings, "requiredLabels">
 }
 
 /** The fields that a keyspace may have. undefined: the default, or in an update no change. */
-export interface KeyspaceFields extends StoredSettings, Partial<Balancing> {
+export interface KeyspaceFields extends StoredSettings {
+  /** Balancing plans, and carries nothing out. */
+  readonly adviseOnly?: boolean | undefined;
   /** The boundaries of its first ranges, if there are any. Kept only while it is being created. */
   readonly splitKeys?: readonly Bytes[] | undefined;
   readonly isDeleting?: boolean | undefined;

@@ -12,11 +12,17 @@ const RESOLUTION_MS = 10;
  * call, in ms. Pass it as {@link SeatOptions.longestPauseMs}.
  */
 export function watchLoopPauses(): () => number {
-  const delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+  return measurePauses(RESOLUTION_MS);
+}
+
+/** The event loop wakes once in each `resolutionMs`, and a pause may seem shorter by that much. */
+export function measurePauses(resolutionMs: number, stopped?: AbortSignal): () => number {
+  const delays = monitorEventLoopDelay({ resolution: resolutionMs });
   delays.enable();
+  stopped?.addEventListener("abort", () => void delays.disable(), { once: true });
   return () => {
     const longestMs = delays.max / 1e6;
     delays.reset();
-    return Math.max(0, longestMs - RESOLUTION_MS);
+    return Math.max(0, Math.round(longestMs - resolutionMs));
   };
 }

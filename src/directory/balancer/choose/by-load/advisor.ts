@@ -96,6 +96,11 @@ export class LoadAdvisor {
     this.#splits.push({ keyspace, keys: step.keys, untilMs: nowMs + SPLIT_WITHIN_MS });
   }
 
+  /** A node on Heartbeat cannot be asked about a split or merge, and follows whatever is listed. */
+  isUnasked(nodeId: string): boolean {
+    return this.#loads().isOnHeartbeat(nodeId);
+  }
+
   /** What the recent plans of this server could not solve. */
   findingsOf({ nowMs, shard }: ViewSource, keyspace: Keyspace): Finding[] {
     return [...(this.#turns.get(keyspace)?.found.values() ?? [])].flatMap(({ atMs, finding }) =>

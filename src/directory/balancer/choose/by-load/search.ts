@@ -160,6 +160,7 @@ class Reshaping {
     );
     const chosen = known.filter((_, at) => places.includes(at + 1));
     const keys = chosen.filter((key, at) => !bytesEqual(key, chosen[at - 1] ?? EMPTY_BYTES));
+    if (range.lacksKeys === true) this.findings.push({ kind: "noSplitKey", rangeId });
     if (keys.length === 0) return false;
     const amount = amountOf(range, reason, this.#scales);
     this.steps.push({

@@ -105,6 +105,11 @@ export class RangeWindow {
     return usageOf(this.#amounts().map((sum, at) => (at < FLOWS.length ? sum / seconds : sum)));
   }
 
+  /** Whether its owner has neither sampled a key, nor named its middle or offered to. */
+  get namesNoKey(): boolean {
+    return this.#sampled.length === 0 && !this.findsMiddle && this.middleKey === undefined;
+  }
+
   get hasNames(): boolean {
     return this.#sampled.some(({ names }) => names !== undefined);
   }

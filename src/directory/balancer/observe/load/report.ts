@@ -38,6 +38,8 @@ export interface Report {
   /** Release 0.2.0 does not send this. */
   readonly rests?: readonly Rest[] | undefined;
   readonly measuresBytes?: boolean | undefined;
+  /** A server has made the report for a node on Heartbeat. */
+  readonly isOnHeartbeat?: boolean | undefined;
 }
 
 export interface Part {

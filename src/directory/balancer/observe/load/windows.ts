@@ -37,6 +37,7 @@ interface Reporter {
   reports: readonly (Interval & { readonly requests: number })[];
   maxRequestsPerSecond: number;
   measuresBytes?: boolean | undefined;
+  isOnHeartbeat?: boolean | undefined;
   /** By keyspace id. A keyspace without load has none. */
   readonly accounts: Map<number, Account>;
 }
@@ -81,6 +82,7 @@ export class LoadWindows {
     node.reports = [...node.reports.filter(({ atMs }) => this.#isRecent(atMs)), interval];
     node.maxRequestsPerSecond = maxRequestsPerSecond;
     node.measuresBytes = report.measuresBytes;
+    node.isOnHeartbeat = report.isOnHeartbeat;
   }
 
   /** Returns how many ranges are worth listing in the node's next report. */
@@ -179,6 +181,10 @@ export class LoadWindows {
 
   measuresBytes(nodeId: string): boolean {
     return this.#nodes.get(nodeId)?.measuresBytes === true;
+  }
+
+  isOnHeartbeat(nodeId: string): boolean {
+    return this.#nodes.get(nodeId)?.isOnHeartbeat === true;
   }
 
   accountsOf(keyspaceId: number): Account[] {

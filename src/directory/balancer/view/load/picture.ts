@@ -30,6 +30,8 @@ export interface LoadedRange {
   readonly bytes: number;
   /** Where its owner would halve its data: one key, or none yet. undefined: it cannot tell. */
   readonly middleKeys?: readonly Bytes[] | undefined;
+  /** Its owner has named no key in it, and its bounds give none either. */
+  readonly lacksKeys?: boolean | undefined;
   /** All its keys belong to one tenant, so it is not split. */
   readonly isOneTenant?: boolean;
   /** A change of owner has to copy its data. */
@@ -143,7 +145,8 @@ export interface Finding {
     | "parked"
     | "stillHot"
     | "stillLarge"
-    | "keepsMoving";
+    | "keepsMoving"
+    | "noSplitKey";
   readonly rangeId: string;
   readonly steps?: Unhelpful | undefined;
 }

@@ -7,6 +7,8 @@ import type { Revision } from "../../../../common/base/brands.ts";
 import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { TenantSettings } from "../../../../common/base/keyspace-settings.ts";
 import { betweenTenants, isWithinTenant } from "../../../../common/keys/composite/tenants.ts";
+import { positionsIn } from "../../../../common/keys/partitions.ts";
+import type { HashFunction } from "../../../../common/keys/position.ts";
 import { balancingOf } from "../../../machine/root/balancing.ts";
 import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
@@ -36,6 +38,8 @@ import { pastOf } from "./read-past.ts";
 /** How long an owner has to answer a request to split or merge, and how long its refusal counts. */
 const ANSWER_MS = 30_000;
 const REFUSAL_MS = 600_000;
+/** Without samples, a range of a hash keyspace is split into at most so many equal parts. */
+const POSITION_PARTS = 32;
 
 export class PictureReader {
   readonly effort: Effort = { spent: 0 };
@@ -48,6 +52,7 @@ export class PictureReader {
   readonly #view: KeyspaceView;
   readonly #copies: LiveCopiesView | undefined;
   readonly #tenants: TenantSettings;
+  readonly #hashFunction: HashFunction | undefined;
 
   constructor(source: ViewSource, loads: NodeLoads, keyspace: Keyspace, view: KeyspaceView) {
     this.#source = source;
@@ -56,6 +61,9 @@ export class PictureReader {
     this.#keyspace = keyspace;
     this.#view = view;
     this.#tenants = source.root.keyspaces.get(keyspace.terms.keyspaceId) ?? {};
+    this.#hashFunction = source.root.keyspaces.get(
+      keyspace.terms.keyspaceId,
+    )?.settings.hashFunction;
     this.#copies = view.hasLocalData ? copiesView(source, [keyspace]) : undefined;
   }
 
@@ -145,12 +153,19 @@ export class PictureReader {
     const lasting = { failure: known.failure, failedOn: known.failedOn, suspects };
     const usable: UsableKeys = (keys) =>
       wishMs >= REFUSAL_MS ? betweenTenants(this.#tenants, record, keys) : [];
+    const unsampled = (): Bytes[] => {
+      if (window?.middleKey !== undefined) return [window.middleKey];
+      return this.#hashFunction ? positionsIn(this.#hashFunction, record, POSITION_PARTS) : [];
+    };
     const range: LoadedRange = {
       rangeId,
       nodeId: nextId ?? nodeId,
-      load: isKnown ? new LazyMeasured(mean, window, usable, this.effort) : undefined,
+      load: isKnown
+        ? new LazyMeasured(mean, window, { unsampled, usable }, this.effort)
+        : undefined,
       bytes: mean[STORED_BYTES] ?? 0,
       middleKeys: middleKeysOf(window, usable),
+      lacksKeys: !this.#hashFunction && window?.namesNoKey,
       isOneTenant: isWithinTenant(this.#tenants, record),
       copyBytes: 0,
       // The epoch is the revision of the grant, and a split keeps it (law 3).
@@ -175,6 +190,12 @@ export class PictureReader {
 /** Turns the keys at which a range would best be split into those at which it may be split now. */
 type UsableKeys = (keys: readonly Bytes[]) => Bytes[];
 
+interface KeySources {
+  /** The split keys of a range whose requests give none. */
+  readonly unsampled: () => Bytes[];
+  readonly usable: UsableKeys;
+}
+
 function middleKeysOf(window: RangeWindow | undefined, usable: UsableKeys): Bytes[] | undefined {
   if (window?.findsMiddle !== true) return undefined;
   return window.middleKey === undefined ? [] : usable([window.middleKey]);
@@ -184,18 +205,19 @@ function middleKeysOf(window: RangeWindow | undefined, usable: UsableKeys): Byte
 class LazyMeasured implements Measured {
   readonly mean: Vector;
   readonly #window: RangeWindow | undefined;
-  readonly #usable: UsableKeys;
+  readonly #keys: KeySources;
   readonly #effort: Effort;
 
-  constructor(mean: Vector, window: RangeWindow | undefined, usable: UsableKeys, effort: Effort) {
+  constructor(mean: Vector, window: RangeWindow | undefined, keys: KeySources, effort: Effort) {
     this.mean = mean;
     this.#window = window;
-    this.#usable = usable;
+    this.#keys = keys;
     this.#effort = effort;
   }
 
   get splitKeys(): readonly Bytes[] {
-    const keys = this.#usable(this.#facts()?.splitKeys ?? []);
+    const sampled = this.#facts()?.splitKeys ?? [];
+    const keys = this.#keys.usable(sampled.length > 0 ? sampled : this.#keys.unsampled());
     return keys.filter((key) => !bytesEqual(key, this.#window?.span.startKey ?? key));
   }
 

@@ -14,11 +14,13 @@ import {
   NO_USAGE,
   REPORT_EVERY_MS,
   REPORT_RANGES_MAX,
+  SAMPLED_KEY_BYTES_MAX,
   type Usage,
 } from "../../../../common/base/usage.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";
+import { positionProblem } from "../../../../common/keys/position-check.ts";
 import { reportLoad as REPORT_LOAD } from "../../../../common/wire/rpcs/load.ts";
 import type { Beat } from "../../../../common/wire/streams/heartbeat.ts";
 import type {
@@ -30,7 +32,7 @@ import { epochCodec, type Owner, ownerCodec } from "../../../machine/shard/types
 import { shardOf } from "../../groups/cluster-groups.ts";
 import { callPeer } from "../../peers/failover.ts";
 import { type Answered, binaryCodecs, type PeerMethod, peerMethod } from "../../peers/methods.ts";
-import { reportLoad } from "../load/load.ts";
+import { takeLoad } from "../load/load.ts";
 import { sourceOf } from "../moves/reading.ts";
 import type { Serving } from "../serving.ts";
 import type { Agent } from "./membership.ts";
@@ -56,7 +58,7 @@ const NOTE_LOAD = peerMethod<api.ReportLoadRequest, api.ReportLoadAnswer>({
   name: "NoteLoadForNode",
   ...TO_LEADER,
   codecs: REPORT_LOAD,
-  serve: reportLoad,
+  serve: (groups, report) => takeLoad(groups, { ...report, isOnHeartbeat: true }),
 });
 
 const NOTE_UNREADY = peerMethod<UnreadyRanges, undefined>({
@@ -179,7 +181,11 @@ function loadOf(
 ): Omit<api.ReportLoadRequest, "owner" | "group" | "sequence"> {
   const own = ranges.flatMap((range) => {
     const named = readRangeId(range.id);
-    return named?.group === group ? { ...named, usage: plus(NO_USAGE, range) } : [];
+    if (named?.group !== group) return [];
+    const { hashFunction } = root.keyspaces.get(named.keyspaceId)?.settings ?? {};
+    const key = range.middleKey?.subarray(0, SAMPLED_KEY_BYTES_MAX);
+    const middleKey = key && positionProblem(hashFunction, key) === undefined ? key : undefined;
+    return { ...named, middleKey, usage: plus(NO_USAGE, range) };
   });
   const whole = own.reduce((sum, { usage }) => plus(sum, usage), NO_USAGE);
   const busiest = new Set(
@@ -195,7 +201,12 @@ function loadOf(
     elapsedMs,
     nodeRequests: ranges.reduce((sum, { requests }) => sum + requests, 0),
     maxRequestsPerSecond,
-    ranges: Array.from(busiest, ({ rangeId, usage }) => ({ rangeId, usage, keys: [] })),
+    ranges: Array.from(busiest, ({ middleKey, rangeId, usage }) => ({
+      rangeId,
+      usage,
+      keys: [],
+      middleKey,
+    })),
     rests: Array.from(rests, ([keyspace, usage]) => ({ keyspace, usage })),
   };
 }

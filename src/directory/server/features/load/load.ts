@@ -38,7 +38,8 @@ import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords, SLICE_COST } from "../../groups/read-slices.ts";
 import { dataBurdens } from "../headroom/burdens.ts";
-import type { Handler } from "../serving.ts";
+import type { Report } from "../../../balancer/observe/load/report.ts";
+import type { Handler, Serving } from "../serving.ts";
 import { sumByKey, sumByRange } from "./replica-ranges.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 
@@ -48,7 +49,12 @@ const SHOWN_BY_DEFAULT = 20;
 const ANALYZED_RANGES = 200;
 const DIGEST_PREFIX = utf8ToBytes(KEY_DIGEST_PREFIX);
 
-export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
+export const reportLoad: Handler<"reportLoad"> = (groups, report) => takeLoad(groups, report);
+
+export async function takeLoad(
+  groups: Serving,
+  report: api.ReportLoadRequest & Pick<Report, "isOnHeartbeat">,
+): ReturnType<Handler<"reportLoad">> {
   const { group, owner, sequence } = report;
   const found = shardOf(groups, group);
   if (!found.ok) return found;
@@ -78,7 +84,7 @@ export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
   const rangesWanted = isLeader ? loads.windows.rangesWanted(owner.nodeId) : undefined;
   const middlesWanted = isLeader ? oversized(groups.rootState, shard.state, report) : undefined;
   return ok({ header: headerOf(groups, group), isLeader, rangesWanted, middlesWanted });
-};
+}
 
 /** The largest ranges that should be split by size, and whose middle the report lacks. */
 function oversized(

@@ -42,7 +42,9 @@ export const MOVE_PHRASES: Phrases<MoveRefusal> = {
       "copy_address if it is on Heartbeat",
   ),
   oldNode: conflict(
-    (id) => `storage node ${id} is too old for --min-in-sync; upgrade it to 0.3.0 or later`,
+    (id) =>
+      `storage node ${id} keeps no replicas for --min-in-sync, as it is on Heartbeat or has an ` +
+      "outdated mover; choose a library node with a mover",
   ),
   copyDeleting: conflict((id) => `${id} is deleting its old copy of the range; try again shortly`),
   sameZone: conflict(

@@ -105,7 +105,8 @@ export class Executor {
     const isForLoad = reason === "load" || kind === "split";
     const grants = batch.filter(isGrant);
     const why = isForLoad ? "load" : grants[0]?.reason;
-    if (!(await this.submit(commandOf(shard, step, batch), why))) return false;
+    const atOnce = !("toNodeId" in step) && this.#advisor.isUnasked(ownerId ?? "");
+    if (!(await this.submit(commandOf(shard, step, batch, atOnce), why))) return false;
     if (reason === "rest") return true;
     if (isForLoad) this.#advisor.noteStep(keyspace, step, nowMs);
     if (isGrant(step)) this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + batch.length;
@@ -148,7 +149,12 @@ function awaitsLeaseEnd({ status }: RangeSlot): boolean {
 }
 
 /** The step is the first of its batch. */
-function commandOf(shard: ShardState, step: Step, batch: readonly Step[]): ShardCommand {
+function commandOf(
+  shard: ShardState,
+  step: Step,
+  batch: readonly Step[],
+  atOnce: boolean,
+): ShardCommand {
   const expected = (rangeId: string) => {
     const { descriptorRevision, epoch } = slotOf(shard, rangeId).status;
     return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
@@ -173,10 +179,10 @@ function commandOf(shard: ShardState, step: Step, batch: readonly Step[]): Shard
     }
     case "split": {
       const splitKey = defined(step.keys[0], "a split has a key");
-      return { kind: "splitRange", ...range, splitKey, atOnce: false };
+      return { kind: "splitRange", ...range, splitKey, atOnce };
     }
     case "merge":
-      return { kind: "mergeRanges", left: range, right: expected(step.rightId), atOnce: false };
+      return { kind: "mergeRanges", left: range, right: expected(step.rightId), atOnce };
   }
 }
 

@@ -13,7 +13,7 @@ export function* loadFindings(source: ViewSource): Generator<Finding> {
   if (source.root.version < DURABILITY_VERSION) return;
   for (const keyspace of source.shard.keyspaces.values()) {
     const findings = (source.advisor?.findingsOf(source, keyspace) ?? []).filter(
-      ({ kind, steps }) => kind === "appendOnly" || steps !== undefined,
+      ({ kind, steps }) => kind === "appendOnly" || kind === "noSplitKey" || steps !== undefined,
     );
     const [first] = findings;
     if (first === undefined) continue;
