@@ -1,7 +1,8 @@
 // The ranges that a hash keyspace begins with share its keys evenly.
 import { expect, test } from "vitest";
 import { floorOfBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { partitionBounds } from "../../src/common/keys/partitions.ts";
+import { type Span, spanContains, WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { partitionBounds, positionsIn } from "../../src/common/keys/partitions.ts";
 import { positionOf } from "../../src/common/keys/position.ts";
 import { tokenToKey } from "../../src/common/keys/token.ts";
 
@@ -28,3 +29,15 @@ test.each(["xxh64", "murmur3-cassandra", "crc16-redis"] as const)(
     }
   },
 );
+
+test.each(["xxh64", "crc16-redis"] as const)("%s spans are halved down to one position", (how) => {
+  const key = positionOf(how, "some key");
+  let span: Span = WHOLE_SPAN;
+  let count = 0;
+  for (let [middle] = positionsIn(how, span, 2); middle; [middle] = positionsIn(how, span, 2)) {
+    const left = { ...span, endKey: middle };
+    span = spanContains(left, key) ? left : { ...span, startKey: middle };
+    count++;
+  }
+  expect([count, span.startKey]).toEqual([how === "xxh64" ? 64 : 14, key]);
+});

@@ -334,6 +334,8 @@ const KEYSPACES: readonly Case[] = [
   ["createKeyspace", { kind: "HASH", hashFunction: 5 }, "hash_function"],
   ["createKeyspace", { leaseMode: 3 }, "lease_mode"],
   ["createKeyspace", { dataKind: 4 }, "data_kind"],
+  ["createKeyspace", { balanceBy: "BY_LOAD", placement: "MANUAL" }, "balance_by"],
+  ["createKeyspace", { splitBytes: 1 }, "split_bytes"],
   ["createKeyspace", { kind: "HASH", hashFunction: "XXH64", tenantFields: 1 }, "tenant_fields"],
   ...["createKeyspace", "updateKeyspace"].flatMap((method): Case[] => [
     [method, { tenantSeparator: "::" }, "tenant_separator"],

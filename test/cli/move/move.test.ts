@@ -192,3 +192,10 @@ describe("move estimate", () => {
     expect(failureOf(await new Operator().run(estimate(size, "0")), 2)).toContain("--size");
   });
 });
+
+test("range check fails if it has checked no node", async () => {
+  const movers = new Movers();
+  await movers.start("old");
+  const { exitCode, stdout } = await movers.operator.run("range check");
+  expect([exitCode, stdout]).toEqual([7, expect.stringContaining("Checked no node")]);
+});

@@ -105,3 +105,12 @@ test("a seat warns of leases that are shorter than three pauses of its process",
   const warnings = directory.events.filter(({ kind }) => kind === "pausesTooLong");
   expect(warnings).toMatchObject([{ longestPauseMs: 1_000, leaseMs: LEASE_MS }]);
 });
+
+test("and of every pause that has outlasted a lease", async () => {
+  const pausesMs: number[] = [];
+  const { directory } = await holding({ longestPauseMs: () => pausesMs.shift() ?? 0 });
+  pausesMs.push(2 * LEASE_MS, LEASE_MS / 2, LEASE_MS);
+  await directory.pass(5_000);
+  const warnings = directory.events.filter(({ kind }) => kind === "pausesTooLong");
+  expect(warnings).toMatchObject([{ longestPauseMs: 2 * LEASE_MS }, { longestPauseMs: LEASE_MS }]);
+});

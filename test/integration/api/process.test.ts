@@ -15,7 +15,7 @@ import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress, freePorts } from "../../kit/processes/ports.ts";
-import { holdFor, until } from "../../kit/processes/waiting.ts";
+import { holdFor, quietWindow, until } from "../../kit/processes/waiting.ts";
 
 let cluster: RealCluster;
 let cadastre: Cadastre;
@@ -205,4 +205,22 @@ test("routes.scan lists a hash keyspace over sockets, across a split", async () 
     server.close().closeAllConnections();
     await store.close();
   }
+});
+
+test.for([
+  { args: ["unheard"], code: 1 },
+  { args: ["heard", "listens"], code: 0 },
+])("a frozen worker that was removed logs its pause, and exits with $code", async (one) => {
+  const args = [cluster.endpoints.join(","), ...one.args];
+  const app = start(scriptPath("api/logging-worker.mjs"), args, { cwd: freshFolder() });
+  await app.says("working");
+  app.child.kill("SIGSTOP");
+  await quietWindow(2_500);
+  app.child.kill("SIGCONT");
+  await app.says("event loop pauses endanger leases");
+  app.child.kill("SIGSTOP");
+  const removal = `node remove ${there(one.args[0])} --yes`;
+  await until(async () => (await cluster.verbs.run(removal)).exit === 0, "the node is removed");
+  app.child.kill("SIGCONT");
+  expect(await app.ended, app.output()).toMatchObject({ code: one.code });
 });

@@ -175,3 +175,12 @@ test("a gateway ends when its endpoints answer for another cluster", async () =>
   expect(await gateway.ended).toMatchObject({ code: 1 });
   expect(gateway.output()).toContain("restart the gateway");
 });
+
+test("with -o json, a waiting sidecar says so in its log", async () => {
+  const service = `--memory keep --upstream ${await freeAddress()}`;
+  const cluster = `--endpoints ${await freeAddress()} --timeout 1s`;
+  const sidecar = await spawn(`sidecar early --keyspace t ${service} ${cluster} -o json`);
+  await sidecar.says('"waiting"');
+  const lines = sidecar.output().trim().split("\n");
+  expect(JSON.parse(lines.at(-1) ?? "")).toMatchObject({ level: "warn", for: "the cluster" });
+});
