@@ -4,9 +4,14 @@
  */
 
 import { type Bytes, compareBytes } from "../common/base/bytes.ts";
-import { commandLine } from "../common/base/text/command-line.ts";
+import { commandLine, type CommandOptions } from "../common/base/text/command-line.ts";
 import { type Key, keyToBytes } from "../common/base/key.ts";
-import { mapSettings, type OptionalSettings } from "../common/base/keyspace-settings.ts";
+import {
+  KEYSPACE_SETTINGS,
+  mapSettings,
+  type OptionalSettings,
+  type SettingName,
+} from "../common/base/keyspace-settings.ts";
 import { REPAIR_AFTER_MS_DEFAULT } from "../common/base/time/lease-timing.ts";
 import { warnOfIgnored } from "../common/base/text/unknown-options.ts";
 import { CoordinationError } from "./client/errors.ts";
@@ -62,6 +67,8 @@ export interface KeyspaceOptions extends OptionalSettings {
 /** A difference in one of these is an error, or concerns the ranges. */
 type CheckedElsewhere = "kind" | "hashFunction" | "data" | "mode" | "partitions" | "splitAt";
 
+type TermValue = string | number | Readonly<Record<string, string>>;
+
 export async function warnOfUnappliedTerms(
   host: Host,
   record: KeyspaceRecord,
@@ -79,13 +86,11 @@ export async function warnOfUnappliedTerms(
     repairAfterMs: record.repairAfterMs ?? Math.max(reassignAfterMs, REPAIR_AFTER_MS_DEFAULT),
   } satisfies Record<Exclude<keyof KeyspaceOptions, CheckedElsewhere>, unknown>;
   for (const [option, actual] of Object.entries(settings)) {
-    const wanted = termText(options[option as keyof typeof settings] ?? actual);
-    if (wanted === termText(actual)) continue;
-    warn(
-      `${option} ${wanted}`,
-      termText(actual),
-      `use \`${commandLine("keyspace update", [name])}\``,
-    );
+    const term = option as keyof typeof settings;
+    const wanted = options[term] ?? actual;
+    if (termText(wanted) === termText(actual)) continue;
+    const update = commandLine("keyspace update", [name], flagsFor(term, wanted));
+    warn(`${option} ${termText(wanted)}`, termText(actual), `run \`${update}\``);
   }
   if (record.uncounted === true) return;
   // After a split or merge the first count is unknown, and more ranges than asked for are normal.
@@ -101,10 +106,26 @@ export async function warnOfUnappliedTerms(
   }
 }
 
-function termText(value: string | number | Readonly<Record<string, string>>): string {
-  if (typeof value !== "object") return String(value) || "none";
-  const labels = value instanceof Map ? [...value] : Object.entries(value);
-  return JSON.stringify(labels.map((pair) => pair.join("=")).toSorted((a, b) => (a < b ? -1 : 1)));
+function termText(value: TermValue): string {
+  return typeof value === "object" ? JSON.stringify(pairsOf(value)) : String(value) || "none";
+}
+
+function pairsOf(labels: Readonly<Record<string, string>>): string[] {
+  const entries = labels instanceof Map ? [...labels] : Object.entries(labels);
+  return entries.map((pair) => pair.join("=")).toSorted((a, b) => (a < b ? -1 : 1));
+}
+
+/** The flags of `keyspace update` that give a term this value. */
+function flagsFor(term: SettingName | "leaseMs", value: TermValue): CommandOptions {
+  if (term === "leaseMs") return { lease: `${Number(value)}ms` };
+  const { flag, values } = KEYSPACE_SETTINGS[term];
+  const name = flag.slice("--".length, flag.indexOf(" "));
+  if (typeof value === "object") {
+    const pairs = pairsOf(value);
+    return pairs.length === 0 ? { "any-labels": true } : { [name]: pairs };
+  }
+  if (values.kind === "duration") return { [name]: `${value}ms` };
+  return { [name]: values.kind === "size" ? `${value}B` : value };
 }
 
 async function lacksBoundary(

@@ -193,7 +193,7 @@ test("an unowned range waits for a grant, and says who could take it", async () 
   expect(lines(run).slice(1)).toEqual([
     "Nobody has owned it since revision 104; its last epoch was 103, and the next is larger.",
     "It waits for a grant, and no storage node has an open session.",
-    "To start one: cadastre node run NODE --data-dir DIR",
+    "To start one: cadastre node run NODE --keyspace demo --data-dir DIR",
   ]);
 });
 

@@ -28,6 +28,8 @@ export class Stage {
   readonly values: Map<string, string> = new Map();
   /** What commands read from any file, or from the standard input. */
   input: string | undefined;
+  /** What is typed in answer to a question. Default: there is no terminal to ask on. */
+  typed: string | undefined;
   /** The time of day at virtual time 0. */
   wallStartMs: number = Date.parse("2026-03-01T14:00:00Z");
   /** The servers that commands are given as their endpoints. */
@@ -55,6 +57,7 @@ export class Stage {
       }),
       cwd: this.#cwd,
       input: this.input,
+      typed: this.typed,
       wallStartMs: this.wallStartMs,
       interruptMs: words[0] === "watch" ? WATCH_MS : undefined,
     });

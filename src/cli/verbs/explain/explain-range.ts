@@ -242,9 +242,10 @@ function awaitGrant(facts: RangeFacts): Explanation {
     .toSorted((a, b) => a.rangesOwned - b.rangesOwned);
   const [first] = candidates;
   if (first === undefined) {
+    const options = { keyspace: facts.keyspace.name, "data-dir": "DIR" };
     return {
       sentences: ["It waits for a grant, and no storage node has an open session."],
-      next: { purpose: "To start one", command: "cadastre node run NODE --data-dir DIR" },
+      next: { purpose: "To start one", command: commandLine("node run", ["NODE"], options) },
     };
   }
   const shown = candidates.slice(0, CANDIDATES_SHOWN_MAX).map(({ nodeId }) => nodeId);

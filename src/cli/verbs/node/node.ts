@@ -223,7 +223,8 @@ async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
     notePartial(context, partial);
     if (nodes.length === 0) {
       context.note(
-        "No storage node has registered. Start one: cadastre node run ID --data-dir DIR",
+        "No storage node has registered. Start one: " +
+          "cadastre node run ID --keyspace NAME --data-dir DIR",
       );
     }
   });

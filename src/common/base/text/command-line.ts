@@ -5,8 +5,10 @@
 
 import { printableLine } from "./printable.ts";
 
-/** Options by their long name. A flag without a value is given as a boolean. */
-export type CommandOptions = Readonly<Record<string, string | number | boolean>>;
+/** Options by their long name. A flag without a value is a boolean, and a repeated one a list. */
+export type CommandOptions = Readonly<
+  Record<string, string | number | boolean | readonly string[]>
+>;
 
 /** The verb is our own text, such as "node drain". The operands and values may be any text. */
 export function commandLine(
@@ -16,7 +18,7 @@ export function commandLine(
 ): string {
   const flags = Object.entries(options).flatMap(([name, value]) => {
     if (typeof value === "boolean") return value ? [`--${name}`] : [];
-    return [optionText(name, String(value))];
+    return [value].flat().map((one) => optionText(name, String(one)));
   });
   const words = operands.map(shellWord);
   const rest = operands.some(looksLikeOption) ? [...flags, "--", ...words] : [...words, ...flags];
