@@ -1,9 +1,7 @@
 /**
- * How long the event loop of this thread stands still at times, measured by how late a timer of
- * Node's own comes.
+ * How long the event loop of this thread stands still at times, measured by how late a timer
+ * comes.
  */
-
-import { monitorEventLoopDelay } from "node:perf_hooks";
 
 const RESOLUTION_MS = 10;
 
@@ -17,12 +15,19 @@ export function watchLoopPauses(): () => number {
 
 /** The event loop wakes once in each `resolutionMs`, and a pause may seem shorter by that much. */
 export function measurePauses(resolutionMs: number, stopped?: AbortSignal): () => number {
-  const delays = monitorEventLoopDelay({ resolution: resolutionMs });
-  delays.enable();
-  stopped?.addEventListener("abort", () => void delays.disable(), { once: true });
+  let tickAtMs = performance.now();
+  let longestMs = 0;
+  const tick = (): void => {
+    const nowMs = performance.now();
+    longestMs = Math.max(longestMs, nowMs - tickAtMs - resolutionMs);
+    tickAtMs = nowMs;
+  };
+  // Node's own histogram of delays misses a pause that follows its reset.
+  const timer = setInterval(tick, resolutionMs).unref();
+  stopped?.addEventListener("abort", () => clearInterval(timer), { once: true });
   return () => {
-    const longestMs = delays.max / 1e6;
-    delays.reset();
-    return Math.max(0, Math.round(longestMs - resolutionMs));
+    const readMs = Math.round(longestMs);
+    longestMs = 0;
+    return readMs;
   };
 }
