@@ -17,7 +17,7 @@ export class NodeStart {
   /** With `-o json` a note prints nothing, so a process that has a log says it there. */
   constructor(context: CliContext, logger?: Logger) {
     this.#context = context;
-    this.#logger = context.options.output === "json" ? logger : undefined;
+    this.#logger = logger && context.options.output === "json" ? logger : undefined;
   }
 
   /** Like `withConnection`, but waits while an `srv:` name has no records. */

@@ -43,8 +43,7 @@ export const MOVE_PHRASES: Phrases<MoveRefusal> = {
   ),
   oldNode: conflict(
     (id) =>
-      `storage node ${id} keeps no replicas for --min-in-sync, as it is on Heartbeat or has an ` +
-      "outdated mover; choose a library node with a mover",
+      `storage node ${id} cannot keep the copies of --min-in-sync; use a current library node`,
   ),
   copyDeleting: conflict((id) => `${id} is deleting its old copy of the range; try again shortly`),
   sameZone: conflict(
