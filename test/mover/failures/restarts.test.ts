@@ -1,7 +1,8 @@
 // Law 38: a restarted copy may have lost writes, so it is compared before it counts.
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import { there } from "../../there.ts";
 import { MoverWorld, SILENCE, textOf } from "../world.ts";
 
@@ -71,6 +72,36 @@ test("an unacknowledged write of a later epoch does not outrank an acknowledged 
   await world.startFrom("b", image);
   for (const id of "ca") await world.start(id);
   expect((await world.read("apple")).value).toBe("12");
+});
+
+test("an owner does not keep giving way to a copy whose node has forgotten its epoch", async () => {
+  const open = vi.spyOn(MemoryNodeData.prototype, "open");
+  onTestFinished(() => open.mockRestore());
+  const world = await MoverWorld.start("ab", { replicas: 2, minInSync: 2, placement: "auto" });
+  const directories = open.mock.contexts[0] as MemoryNodeData;
+  await world.append("apple", "1");
+  // "2" stays on a alone, so a is ahead.
+  world.fault = () => SILENCE;
+  void world.appendAt(await world.claim({ nodeId: "a", operationId: "two" }), "2");
+  await world.until(() => world.contents("a")["apple"] === "12");
+  const { epoch } = await world.rangeOf("apple");
+  await killAll(world);
+  directories.replace("image", directories, "a");
+  const image = world.imageOf("a");
+  // a accepts another epoch, and then its disk goes back to the time before that.
+  await world.start("a");
+  await world.until(async () => (await world.rangeOf("apple")).epoch > epoch);
+  await world.pass(200);
+  await world.kill("a");
+  directories.replace("a", directories, "image");
+  world.fault = () => undefined;
+  await world.startFrom("a", image);
+  world.node("a").on("warning", () => {});
+  await world.start("b");
+
+  expect(await world.append("apple", "3", { deadlineMs: 30_000 })).toBe("13");
+  await expectEverywhere(world, { apple: "13" });
+  expect(await world.findings()).toEqual(["a keptCopy"]);
 });
 
 test("with a minimum of 2 a restarted owner waits until its fellows are removed", async () => {

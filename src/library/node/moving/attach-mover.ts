@@ -18,7 +18,7 @@ import { REPLY, toFrame } from "../../replication/messages.ts";
 import { Mover } from "../../replication/mover.ts";
 import { type OpenStore, openStore } from "../../replication/store/open-store.ts";
 import { readCleanStop } from "../../replication/store/positions.ts";
-import { provenEpoch, withCopies } from "../../replication/store/vouching.ts";
+import { judgeGrant, withCopies } from "../../replication/store/vouching.ts";
 import { TlsError } from "../../../common/tls/read-text.ts";
 import type { Host } from "../../host.ts";
 import type { JoinOptions } from "../join-options.ts";
@@ -91,7 +91,7 @@ export async function attachMover(
         objectTo: (group, records) => mover?.objectTo(group, records),
         provenEpoch: (record) => {
           mover?.onDataAsked(record);
-          return provenEpoch(opened, record);
+          return judgeGrant(opened, record);
         },
         onRecord: (record) => mover?.onRecord(record),
         handOver: async (record, ask) => {

@@ -57,6 +57,8 @@ export interface Holding extends SharedHolding {
   readonly wasCut?: boolean | undefined;
   /** Another in-sync copy was seen to be ahead of this one. */
   isBehind?: boolean | undefined;
+  /** The ranges whose grant the node has refused, because this copy did not prove their epoch. */
+  refusedSpans?: readonly Span[] | undefined;
   /**
    * The keys were granted here under an epoch that the holding does not record. A process without a
    * mover may have written to them then, and its writes need not be in the store's log.

@@ -31,7 +31,7 @@ import { messageOf, type MoverContext } from "../ports.ts";
 import { isRangeMover, type KeyRange, namespaceOf, type RangeMover } from "../range-mover.ts";
 import { SpanIndex } from "../holdings/span-index.ts";
 import type { StoreAcceptance } from "../store/acceptance.ts";
-import { giveUpIfDamaged } from "../store/damage.ts";
+import { giveUpIfUntrusted } from "../store/damage.ts";
 import { keepIfPassedOver } from "../store/kept-copies.ts";
 import { isEmpty } from "../store/reading.ts";
 import { ignoresVoids, StagedPatch } from "../store/staged-patch.ts";
@@ -204,7 +204,7 @@ export class Receiver {
       if (!this.#opening.has(open)) throw new Error("the copy was deleted meanwhile");
       if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
       const isFinal = await this.#finishOwnWrites(range);
-      if (epochs.highWater(keyspace, span) <= epoch) await giveUpIfDamaged(this.#with, range);
+      if (epochs.highWater(keyspace, span) <= epoch) await giveUpIfUntrusted(this.#with, range);
       const known = holdings.within(range);
       if (epochs.highWater(keyspace, span) > epoch || known.some((one) => one.epoch > epoch)) {
         throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);

@@ -4,6 +4,7 @@
  * that differ. A sole copy stays, and its store serves what it can verify.
  */
 
+import { spansEqual, spansOverlap } from "../../../common/base/span.ts";
 import {
   OUTDATED,
   type HeldRange,
@@ -58,10 +59,34 @@ export async function distrustCopies(
   applies: (keyspace: string) => boolean,
 ): Promise<void> {
   const behind = holdings.all().filter((one) => isComplete(one) && applies(one.keyspace));
-  await Promise.all(
-    behind.map(({ epoch, keyspace, namespace, span, version: last }) => {
-      const version = last && { ...last, nodeId: OUTDATED };
-      return holdings.write({ keyspace, namespace, span, role: "partial", epoch, version });
-    }),
-  );
+  await Promise.all(behind.map((one) => holdings.write(asOutdated(one))));
+}
+
+/** The node gives a grant of the range up as untrusted. */
+export function noteRefusal(holdings: MoverContext["holdings"], range: DataRange): void {
+  for (const one of holdings.overlapping(range)) {
+    const others = one.refusedSpans?.filter((span) => !spansEqual(span, range.span)) ?? [];
+    one.refusedSpans = [...others, range.span];
+  }
+}
+
+/**
+ * Needs the range's lock. Another node owns the range, and must not give way to a copy that cannot
+ * take over, however far ahead that is. The copy is kept if the owner lacks some of its writes.
+ */
+export async function giveUpIfUntrusted(
+  context: Pick<MoverContext, "holdings" | "tail">,
+  range: HeldRange,
+): Promise<void> {
+  const { holdings, tail } = context;
+  await giveUpIfDamaged(context, range);
+  for (const one of holdings.within(range).filter(isComplete)) {
+    if (one.refusedSpans?.some((span) => spansOverlap(span, one.span)))
+      await holdings.write(asOutdated(tail?.sealed(one) ?? one));
+  }
+}
+
+function asOutdated({ epoch, keyspace, namespace, span, version: last }: Holding): Holding {
+  const version = last && { ...last, nodeId: OUTDATED };
+  return { keyspace, namespace, span, role: "partial", epoch, version };
 }

@@ -10,10 +10,19 @@ import type { RangeRecord } from "../../../common/wire/api.ts";
 import { epochMarks } from "../epoch-marks.ts";
 import { isComplete } from "../holdings/holding.ts";
 import { namespaceOf } from "../range-mover.ts";
-import { damageIn } from "./damage.ts";
+import { damageIn, noteRefusal } from "./damage.ts";
 import type { OpenStore } from "./open-store.ts";
 
 type Memory = Pick<OpenStore, "epochs" | "holdings" | "tail" | "emptiedEpoch">;
+
+/** As {@link provenEpoch}. A copy that falls short of its grant no longer counts as complete. */
+export function judgeGrant(memory: Memory, record: RangeRecord): Epoch {
+  const { keyspace, span } = record.descriptor;
+  const namespace = namespaceOf({ keyspace, epochFloor: record.epochFloor });
+  const epoch = provenEpoch(memory, record);
+  if (epoch < record.mustHoldEpoch) noteRefusal(memory.holdings, { namespace, span });
+  return epoch;
+}
 
 /**
  * The epoch that the node's data of a granted range has reached. A complete copy proves the epoch
