@@ -154,7 +154,10 @@ export class Routes {
    */
   fetch(key: Key, options: RoutedFetchOptions = {}): Promise<Response> {
     const whole = this.#transport(toWebResponse);
-    return this.#sendHttp(key, options, (to, { method }) => {
+    // Only the owner streams, so asking the replicas first would be in vain.
+    const isStale = options?.stream === true && Boolean(options.maxStalenessMs);
+    const limits = isStale ? { ...options, maxStalenessMs: 0 } : options;
+    return this.#sendHttp(key, limits, (to, { method }) => {
       if (options.stream !== true) return whole;
       return {
         ...whole,

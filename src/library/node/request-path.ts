@@ -134,7 +134,9 @@ export class RequestPath {
     options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { host, moving, seat } = this.#parts;
-    const reads = claim.maxStalenessMs && options.readOnly === true && this.#replicaReads;
+    // A replica has no lease to check before each piece, so only the owner streams.
+    const mayBeStale = options.readOnly === true && options.wantsStream !== true;
+    const reads = claim.maxStalenessMs && mayBeStale && this.#replicaReads;
     if (reads && foreignClaim(claim, host.client) === undefined) {
       const { arrivedAtMs, isAbandoned, isSecret, scope, timeoutMs = Infinity } = options;
       const key = this.#admitter.keyOf(claim, options);

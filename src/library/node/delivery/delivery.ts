@@ -5,7 +5,6 @@
  */
 
 import type { Clock, Timers } from "../../client/ports.ts";
-import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RunningRequest } from "../life/running-requests.ts";
 import { type Caller, isWaiting } from "../node-queue.ts";
 import type { HandlerOperation } from "../operations.ts";
@@ -34,10 +33,6 @@ export interface Delivery {
   whenUnwanted(cancel: () => void): () => void;
 }
 
-export interface DeliveryParts extends StreamParts {
-  readonly keyspaces: KnownKeyspaces;
-}
-
 export interface DeliveryOptions {
   readonly readOnly?: boolean | undefined;
   readonly serial?: boolean | undefined;
@@ -46,13 +41,13 @@ export interface DeliveryOptions {
 
 /** For a request at the owner, whose result any attempt of its operation may collect. */
 export class OwnerDelivery implements Delivery, Streaming {
-  readonly #parts: DeliveryParts;
+  readonly #parts: StreamParts;
   readonly #request: RunningRequest;
   readonly #operation: HandlerOperation;
   readonly #options: DeliveryOptions;
 
   constructor(
-    parts: DeliveryParts,
+    parts: StreamParts,
     request: RunningRequest,
     operation: HandlerOperation,
     options: DeliveryOptions,
@@ -63,13 +58,11 @@ export class OwnerDelivery implements Delivery, Streaming {
     this.#options = options;
   }
 
-  /** On a node with a mover, a write needs its receipt, and any result the range's replicas. */
+  /** On a node with a mover, a write needs its receipt, which a stream could not be part of. */
   get streaming(): Streaming | undefined {
-    const { keyspaces, moving } = this.#parts;
     const { readOnly, wantsStream } = this.#options;
     if (wantsStream !== true) return undefined;
-    const { replicas = 1 } = keyspaces.get(this.#request.contexts[0].keyspace) ?? {};
-    return moving === undefined || (readOnly === true && replicas <= 1) ? this : undefined;
+    return this.#parts.moving === undefined || readOnly === true ? this : undefined;
   }
 
   whenUnwanted(cancel: () => void): () => void {

@@ -218,7 +218,8 @@ test("the limit on open streams holds from both sides, before the handler runs",
 test.each([
   { replicas: 1, method: "GET", isStreamed: true },
   { replicas: 1, method: "PUT", isStreamed: false },
-  { replicas: 2, method: "GET", isStreamed: false },
+  { replicas: 2, method: "GET", isStreamed: true },
+  { replicas: 2, method: "PUT", isStreamed: false },
 ])("with a mover and $replicas copies, a $method is streamed: $isStreamed", async (row) => {
   const app = await Application.start({ data: "local", replicas: row.replicas });
   const { all, handler } = sources();

@@ -101,7 +101,7 @@ async function twoCopies() {
 
 test("a replica cancels a body when its caller has left", async () => {
   const { all, app, kv, ranOn } = await twoCopies();
-  const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000, ownerTakesTurn: false };
+  const options = { maxStalenessMs: 10_000, deadlineMs: 2_000, ownerTakesTurn: false };
   await expect(kv.fetch("k", options)).rejects.toThrow("within");
   await app.pass(500);
   expect(ranOn).not.toContain((await app.rangeOf()).owner?.nodeId);
@@ -110,7 +110,7 @@ test("a replica cancels a body when its caller has left", async () => {
 
 test("an owner that takes its turn at stale reads cancels such a body too", async () => {
   const { all, app, kv, ranOn } = await twoCopies();
-  const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000 };
+  const options = { maxStalenessMs: 10_000, deadlineMs: 2_000 };
   for (let read = 0; read < 30; read++)
     await expect(kv.fetch("k", options)).rejects.toThrow("within");
   await app.pass(2_000);
