@@ -270,6 +270,13 @@ groups:
         annotations:
           summary: "Clients cannot reach storage node {{ $labels.subject }}."
           runbook: docs/operate/runbook.md#cadastrenodeunreachable
+      - alert: CadastreClientCutOff
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"clientCutOff|linkSuspect"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some owners are out of reach for {{ $labels.subject }}."
+          runbook: docs/operate/runbook.md#cadastreclientcutoff
       - alert: CadastreDiskLow
         expr: max by (job, subject) (cadastre_problems{kind="diskLow"})
         for: 1m

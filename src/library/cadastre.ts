@@ -150,9 +150,10 @@ export class Cadastre {
       log
         ? log.write("warn", "gateway warning", { err: error })
         : process.emitWarning(withoutPasswords(toError(error)));
-    const listener = proxyListener(new Front({ host: this.#host, warn }, options));
+    const front = new Front({ host: this.#host, warn }, options);
+    const listener = proxyListener(front);
     const reporter = new KeyRuleReporter({ host: this.#host, keyspace: options.keyspace, warn });
-    reporter.add(options.key);
+    reporter.add(options.key, front);
     const drainCalls = listener.drain.bind(listener);
     const drain = (): Promise<void> => {
       reporter.stop();

@@ -12,6 +12,7 @@ import { callInChain, isInChain } from "./call-chain.ts";
 import { CallerProofs, PROOF_HEADER } from "./caller-proof.ts";
 import { callNode } from "./client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "./client/options/option-names.ts";
+import type { UnreachableOwners } from "./client/routing/attempts/unreachable.ts";
 import type { CachedRoute } from "./client/routing/map/packed-route.ts";
 import { RouteCache } from "./client/routing/route-cache.ts";
 import type {
@@ -35,6 +36,7 @@ import {
   type PreparedRequest,
   prepareRequest,
 } from "./http/prepare.ts";
+import { httpProbe } from "./http/probe.ts";
 import {
   type Presenter,
   type RoutedResponse,
@@ -55,6 +57,7 @@ import { OpenStreams } from "./http/streams/open-streams.ts";
 import { countRoutes } from "./observe/open-count.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
 import { OperationIds } from "./operation-ids.ts";
+import { processName } from "./process-name.ts";
 import {
   type RoutedFetchOptions,
   type RoutedScanOptions,
@@ -121,6 +124,14 @@ export class Routes {
     this.#ids = new OperationIds(cache.keyspace, host.clock);
     this.#proofs = new CallerProofs(host);
     this.#onClosed = countRoutes(host, cache.keyspace);
+    RouteCache.unreachableOf(cache).process = processName();
+  }
+
+  /** Has the routes probe silent owners over HTTP. It is static, because it is for the library. */
+  static overHttp(routes: Routes): UnreachableOwners {
+    const unreachable = RouteCache.unreachableOf(routes.#cache);
+    unreachable.probe ??= httpProbe(routes.#host, routes.keyspace);
+    return unreachable;
   }
 
   /** See `Cadastre.routes`. */
@@ -289,6 +300,7 @@ export class Routes {
   }
 
   #transport<Value>(present: Presenter<Value>): Transport<Value> {
+    Routes.overHttp(this);
     return { agent: this.#host.agent, maxResponseBytes: this.#maxResponseBytes, present };
   }
 

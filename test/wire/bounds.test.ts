@@ -39,6 +39,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   summarizeRanges: { keyspace: "orders" },
   getCallerSecret: {},
   reportKeyRules: { keyspace: "orders" },
+  reportLinks: { keyspace: "orders", senderId: "s" },
   reportUnreachable: { group: 1, nodeId: "node-a", address: "10.0.0.1:7000" },
   listNodes: {},
   startMove: { requestId, ...expectedRange, toNodeId: "node-b" },

@@ -20,7 +20,7 @@ import { Listener, type ListenerOptions } from "./listener.ts";
 import { type OwnerRouteOptions, withOwnerRoute } from "./owner-route.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { relayMsOf, type StopTimes } from "./stop-budget.ts";
-import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
+import { type FrontFacts, frontSurface, isReady, type ServiceFacts } from "./surface.ts";
 import { acceptsPlain } from "../../common/tls/mode.ts";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
@@ -60,18 +60,21 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
   let failure: Error | undefined;
   try {
     const front = () => listener && frontOf(listener.proxy);
-    admin = await openAdmin(options, tls, front, () => ({
+    const facts = (): FrontFacts => ({
       keyspace,
       stats: listener?.proxy.stats(),
       connectionCount: listener?.connectionCount ?? 0,
       droppedCount: listener?.droppedCount ?? 0,
       isStopping: signal.aborted || failure !== undefined,
       service: backend.facts?.(),
-    }));
+    });
+    admin = await openAdmin(options, tls, front, facts);
     await checkPort(listen);
     const proxy = await backend.start();
     if (proxy === undefined) return;
     listener = new Listener(proxy, options, tls);
+    const opened = front();
+    if (opened !== undefined) opened.isProcessReady = () => isReady(facts());
     await listener.open((why) => log.warn("connectionRefused", why, { why }));
     const warnings = [
       ...openPortWarnings(options, options.tls?.mode),

@@ -10,6 +10,8 @@ import type { Surface } from "../../directory/admin/server.ts";
 import type { ProxyStats } from "../../index.ts";
 import { type RangeFields, rangeToJson } from "./hooks.ts";
 
+const CUT_OFF = "it cannot reach owners that another proxy reaches; see `cadastre status`";
+
 export interface ServiceFacts {
   readonly problem: string | undefined;
   readonly isHung: boolean;
@@ -45,10 +47,15 @@ export function frontSurface(read: () => FrontFacts): Surface {
   };
 }
 
+export function isReady(facts: FrontFacts): boolean {
+  return readiness(facts).every(({ problem }) => problem === undefined);
+}
+
 function readiness({ isStopping, service, stats }: FrontFacts): readonly HealthCheck[] {
   return [
     ...(service === undefined ? [] : [{ name: "service", problem: service.problem }]),
     { name: "has-map", problem: stats?.isReady ? undefined : "no map has been received yet" },
+    { name: "reaches-owners", problem: stats?.isCutOff ? CUT_OFF : undefined },
     { name: "not-draining", problem: isStopping ? "the process is stopping" : undefined },
   ];
 }

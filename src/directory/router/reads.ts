@@ -60,6 +60,7 @@ export type Reads = Pick<
   | "listNodes"
   | "listKeyspaces"
   | "reportKeyRules"
+  | "reportLinks"
   | "reportUnreachable"
 >;
 
@@ -156,6 +157,14 @@ export class RouterReads {
   ): Answered<api.ReportUnreachableAnswer> {
     const { directory } = this.#upstream.client;
     return relayedAnswer(directory.reportUnreachable(report, { deadlineMs, signal }));
+  }
+
+  reportLinks(
+    report: api.ReportLinksRequest,
+    { signal, timeoutMs: deadlineMs }: CallContext,
+  ): Answered<api.ReportLinksAnswer> {
+    const { directory } = this.#upstream.client;
+    return relayedAnswer(directory.reportLinks(report, { deadlineMs, signal }));
   }
 
   reportKeyRules(

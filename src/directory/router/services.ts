@@ -37,6 +37,7 @@ export function routerServices(
       listNodes: (request, context) => reads.listNodes(request, timed(context)),
       reportUnreachable: (request, context) => reads.reportUnreachable(request, timed(context)),
       reportKeyRules: (request, context) => reads.reportKeyRules(request, timed(context)),
+      reportLinks: (request, context) => reads.reportLinks(request, timed(context)),
       getCallerSecret: () => relayedSecret(upstream),
       watch,
     },

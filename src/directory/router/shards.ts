@@ -76,6 +76,7 @@ export class RouterShards {
       },
       listNodes: (request, context) => first.listNodes(request, context),
       reportKeyRules: (request, context) => first.reportKeyRules(request, context),
+      reportLinks: (request, context) => first.reportLinks(request, context),
       reportUnreachable: (request, context) => first.reportUnreachable(request, context),
       listKeyspaces: (request, context) => first.listKeyspaces(request, context),
     };

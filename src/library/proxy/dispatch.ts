@@ -10,6 +10,7 @@ import { localRefusal } from "../client/errors.ts";
 import { defer } from "../client/grpc/event-loop.ts";
 import { DELAYS } from "../client/retry.ts";
 import { noteUncertain } from "../client/routing/attempts/age.ts";
+import type { UnreachableOwners } from "../client/routing/attempts/unreachable.ts";
 import { RouteError } from "../client/routing/route-error.ts";
 import type { AttemptControl, OperationId } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
@@ -52,6 +53,10 @@ export interface Errand {
 export class Dispatcher {
   /** The number of waiting calls, by the owner that the map named when they began to wait. */
   readonly waiting: Map<string | undefined, number> = new Map();
+  /** Whether the proxy could take the callers of another one, as far as its process knows. */
+  isReady: () => boolean = () => true;
+  /** undefined: the map is being loaded. */
+  unreachable: UnreachableOwners | undefined;
   readonly #host: Host;
   readonly #options: ShardingOptions;
   readonly #owner: Owner | undefined;
@@ -74,7 +79,11 @@ export class Dispatcher {
     const { keyspace } = this.#options;
     this.#reopenAtMs = Infinity;
     Promise.all([Routes.open(this.#host, keyspace, {}), this.#senders.proofs.whenTried()]).then(
-      ([routes]) => (this.#routes = routes),
+      ([routes]) => {
+        this.#routes = routes;
+        this.unreachable = Routes.overHttp(routes);
+        this.unreachable.proxy = { nodeId: this.#owner?.nodeId, isReady: () => this.isReady() };
+      },
       (error: unknown) => {
         this.#reopenAtMs = clock.nowMs() + DELAYS.patient.firstMs;
         log?.write("warn", "route cache task failed", {

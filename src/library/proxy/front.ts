@@ -10,7 +10,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
-import type { Refusal } from "../../common/wire/api.ts";
+import type { Refusal, Suspect } from "../../common/wire/api.ts";
 import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Host } from "../host.ts";
@@ -53,6 +53,8 @@ export interface FrontParts {
 
 export class Front {
   readonly calls: OpenCalls;
+  /** A sidecar or gateway sets it to what its readiness probe says. */
+  isProcessReady: () => boolean = () => true;
   readonly warn: FrontParts["warn"];
   readonly #owner: Owner | undefined;
   readonly #keyspace: string;
@@ -81,6 +83,17 @@ export class Front {
     this.calls = new OpenCalls(parts.host.timers, maxReplayBytes);
     this.#senders = new Senders(parts.host);
     this.#dispatcher = new Dispatcher(parts.host, options, parts.owner, this.#senders);
+    this.#dispatcher.isReady = () =>
+      !this.calls.isDraining && !this.#isCutOff && this.isProcessReady();
+  }
+
+  /** Tries the owners that others cannot reach, and tells the cluster. */
+  tryOwners(suspects: readonly Suspect[]): void {
+    this.#dispatcher.unreachable?.ask(suspects);
+  }
+
+  get #isCutOff(): boolean {
+    return this.#dispatcher.unreachable?.isCutOff === true;
   }
 
   keyOf(request: IncomingMessage): ReadKey {
@@ -129,6 +142,7 @@ export class Front {
     const all = this.calls.all.toArray();
     return {
       isReady: this.#dispatcher.routes() !== undefined,
+      isCutOff: this.#isCutOff,
       open: all.length,
       waiting: [...this.#dispatcher.waiting.values()].reduce((sum, count) => sum + count, 0),
       streams: all.filter(({ upstream }) => upstream?.isStream).length,

@@ -77,7 +77,7 @@ export class NodeFronts {
     );
     const front = new Front({ host, owner, warn }, options);
     this.#fronts.push(front);
-    this.#reporterOf(keyspace).add(options.key);
+    this.#reporterOf(keyspace).add(options.key, front);
     return front;
   }
 

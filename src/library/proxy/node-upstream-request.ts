@@ -78,6 +78,8 @@ export class NodeUpstreamRequest extends HttpUpstreamRequest {
 
   /** The route cache must not count an impatient caller as a failure of the node. */
   override onCallerGone(): void {
+    const { control } = this.#options;
+    if (control instanceof Attempt && !this.isAccepted) control.isUnheard = true;
     if (this.isReached) this.accept();
     super.onCallerGone();
   }

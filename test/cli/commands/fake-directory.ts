@@ -188,6 +188,7 @@ export class FakeDirectory {
         listEvents: noted("listEvents", () => NOT_HERE),
         getCallerSecret: () => Promise.resolve(NOT_HERE),
         reportKeyRules: noted("reportKeyRules", () => NOT_HERE),
+        reportLinks: noted("reportLinks", () => NOT_HERE),
         reportUnreachable: noted("reportUnreachable", () => NOT_HERE),
         summarizeRanges: () => Promise.resolve(failed(refusal("INTERNAL", "not in this fake"))),
         listNodes: noted("listNodes", () => {

@@ -80,6 +80,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["NodesCrashing", problem("rangeSuspect")],
   ["NodesCrashing", problem("nodeCrashing")],
   ["NodeUnreachable", problem("nodeUnreachable")],
+  ["ClientCutOff", problem("clientCutOff")],
   ["KeyRulesDiffer", problem("keyRulesDiffer")],
   ["RangesMisplaced", problem("rangesMisplaced")],
   ["DiskLow", problem("diskLow")],

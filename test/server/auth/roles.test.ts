@@ -184,6 +184,7 @@ test("only health checks are open to anyone, and a reader changes nothing", () =
   expect(ofReaders.map(({ method }) => method)).toEqual([
     "getCallerSecret",
     "reportKeyRules",
+    "reportLinks",
     "reportUnreachable",
   ]);
   const changesCluster = methodRows().filter(
@@ -238,6 +239,7 @@ test("a reader changes nothing through the mutation stream", async () => {
   expect(changes.map(({ method }) => method)).toEqual([
     "getCallerSecret",
     "reportKeyRules",
+    "reportLinks",
     "reportUnreachable",
   ]);
   expect(reached).toContain("lookupBatch");

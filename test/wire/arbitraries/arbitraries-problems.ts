@@ -11,6 +11,8 @@ export function problemSamples({ group, header, name }: Words) {
   const requestsPerSecond = fc.option(count, { nil: undefined });
   const change = { timeMs: count, keyspace: name, cause: name, reason: line, rangeId: line };
   const extent = { count, isPartial: fc.boolean(), nodeIds: names, nodeCount: count };
+  const maybeName = fc.option(name, { nil: undefined });
+  const suspects = few(fc.record({ nodeId: name, address: name }));
   return {
     getVerdict: {
       request: fc.constant({}),
@@ -51,7 +53,19 @@ export function problemSamples({ group, header, name }: Words) {
         rules: names,
         isWithdrawn: fc.constantFrom(true, undefined),
       }),
-      answer: fc.record({ header, isLeader: fc.boolean() }),
+      answer: fc.record({ header, isLeader: fc.boolean(), suspects }),
+    },
+    reportLinks: {
+      request: fc.record({
+        keyspace: name,
+        senderId: name,
+        process: maybeName,
+        nodeId: maybeName,
+        isProxy: fc.boolean(),
+        isReady: fc.boolean(),
+        links: few(fc.record({ nodeId: name, address: name, why: maybeName })),
+      }),
+      answer: fc.record({ header, isLeader: fc.boolean(), isCutOff: fc.boolean(), suspects }),
     },
     reportUnreachable: {
       request: fc.record({ group, nodeId: name, address: name, why: fc.string() }),

@@ -35,6 +35,7 @@ import * as readiness from "./nodes/readiness.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
 import * as registration from "./nodes/registration.ts";
 import { reportKeyRules } from "./problems/key-rules.ts";
+import { reportLinks } from "./problems/links.ts";
 import { reportUnreachable } from "./problems/unreachable.ts";
 import * as bounds from "./ranges/bounds.ts";
 import { grantEach } from "./ranges/grant-each.ts";
@@ -95,6 +96,7 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   getVerdict,
   reportUnreachable,
   reportKeyRules,
+  reportLinks,
   watch: ({ watches }, request, context) => watches.watch(request, context),
   watchShardMap: ({ watches }, request, context) => watches.watchShardMap(request, context),
 };

@@ -16,6 +16,8 @@ export type NodeProblem =
   | "nodesLate"
   | "nodeSilent"
   | "nodeUnreachable"
+  | "clientCutOff"
+  | "linkSuspect"
   | "rangesMisplaced"
   | "nodeUnready"
   | "flushFails"
@@ -82,6 +84,16 @@ export const NODE_WORDS: Readonly<Record<NodeProblem, Words>> = {
     `node ${subject} is unreachable`,
     "correct the address that it advertises or the network, or move its ranges with " +
       `\`${commandLine("node drain", [subject])}\``,
+  ],
+  clientCutOff: ({ keyspace, subject }) => [
+    "warning",
+    `${subject.includes(" ") ? "a" : "node"} ${subject} is cut off from owners of ${keyspace}`,
+    "check its outgoing connections: its routes, firewall, name lookups and certificates",
+  ],
+  linkSuspect: ({ subject }) => [
+    "warning",
+    `keyspace ${subject}: a link to an owner is broken`,
+    "look again in a minute, when its proxies have found out which side is at fault",
   ],
   rangesMisplaced: ({ count, keyspace = "", subject }) => [
     "warning",

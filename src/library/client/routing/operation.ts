@@ -201,11 +201,11 @@ export class Operation<Value> {
       onSilence: () => this.#askIfSilent(route, target),
       onFailure: ({ refusal }, { sentMs: atMs, to }) =>
         this.#note(refusal, { nodeId, address: to.address, epoch }, atMs),
-      onUnreachable: ({ refusal }, { to }) => {
+      onUnheard: ({ to }, said) => {
         const { refresher, unreachable } = this.#with;
         const failure = { group: route.descriptor.group, address: to.address };
         if (refresher.outageAt(position) !== undefined) unreachable.excuse(target);
-        else if (isOwner) unreachable.note(target, { ...failure, why: refusal.message });
+        else if (isOwner) unreachable.note(target, { ...failure, why: said?.refusal.message });
       },
     }).result;
     if (answer.ok) return answer;

@@ -97,6 +97,11 @@ export class RouteCache {
     return cache.#routing.rechecks.isDeposed(to, quietMs);
   }
 
+  /** For transports and proxies, which tell it how to probe an owner and who is sending. */
+  static unreachableOf(cache: RouteCache): UnreachableOwners {
+    return cache.#routing.unreachable;
+  }
+
   /** Whether the keyspace's keys are hashed, so that they have no order. */
   get isHashed(): boolean {
     return isHashed(this.#known.terms.hashFunction);

@@ -1,15 +1,14 @@
 /**
  * Reports the key rules of one node or gateway to the cluster, which lists a difference as a
  * problem (decision 0084). Reports are best effort: no request waits for one, and a cluster that is
- * too old or unavailable does not get it.
+ * too old or unavailable does not get it. The answers name the owners that others cannot reach.
  */
 
-import { hostname } from "node:os";
-import type { ReportKeyRulesRequest } from "../../../common/wire/api.ts";
-import { NAME_CHARS_MAX } from "../../../common/wire/limits.ts";
+import type { ReportKeyRulesRequest, Suspect } from "../../../common/wire/api.ts";
 import { KEY_RULES_REPORT_MS } from "../../../common/wire/rpcs/cluster/problems.ts";
 import { linkAborts, sleep } from "../../client/wait.ts";
 import type { Host } from "../../host.ts";
+import { processName } from "../../process-name.ts";
 import type { KeySource } from "./reader.ts";
 import { keyRulesOf, keyWarnings } from "./rules.ts";
 
@@ -18,9 +17,14 @@ interface Parts extends Pick<ReportKeyRulesRequest, "keyspace" | "node"> {
   readonly warn: (error: unknown) => void;
 }
 
+interface Witness {
+  tryOwners(suspects: readonly Suspect[]): void;
+}
+
 export class KeyRuleReporter {
   readonly #parts: Parts;
   readonly #sources: KeySource[] = [];
+  readonly #witnesses: Witness[] = [];
   readonly #warned = new Set<string>();
   #repeating = new AbortController();
   /** Each report waits for the one before it, so that the newest arrives last. */
@@ -32,7 +36,8 @@ export class KeyRuleReporter {
   }
 
   /** Takes valid sources. Those of all calls count together, as an application's routes do. */
-  add(key: KeySource | readonly KeySource[]): void {
+  add(key: KeySource | readonly KeySource[], witness: Witness): void {
+    this.#witnesses.push(witness);
     this.#sources.push(...[key].flat());
     for (const warning of keyWarnings(key)) {
       if (this.#warned.has(warning)) continue;
@@ -61,7 +66,6 @@ export class KeyRuleReporter {
     await sleep(timers, 0, link.signal);
     while (!link.signal.aborted) {
       await this.#report(false);
-      if (keyRulesOf(this.#sources) === undefined) break;
       await sleep(timers, KEY_RULES_REPORT_MS, link.signal);
     }
     link.release();
@@ -73,17 +77,12 @@ export class KeyRuleReporter {
     const gateway = node === undefined ? processName() : undefined;
     const report = { keyspace, node, gateway, rules, isWithdrawn };
     const send = async (): Promise<void> => {
-      const { isLeader } = await host.client.directory.reportKeyRules(report);
+      let answer = await host.client.directory.reportKeyRules(report);
       // A follower's answer names the leader, so the second call reaches it.
-      if (!isLeader) await host.client.directory.reportKeyRules(report);
+      if (!answer.isLeader) answer = await host.client.directory.reportKeyRules(report);
+      for (const witness of this.#witnesses) witness.tryOwners(answer.suspects);
     };
     this.#sent = this.#sent.then(send).catch(() => {});
     return this.#sent;
   }
-}
-
-/** Tells an operator where to look for a gateway, which has no id. */
-function processName(): string {
-  const machine = hostname().replace(/[^\w.-]/g, "_");
-  return `${machine.slice(0, NAME_CHARS_MAX)}, pid ${process.pid}`;
 }

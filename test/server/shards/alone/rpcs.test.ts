@@ -129,6 +129,7 @@ const ROWS: readonly Row[] = [
   ["reportReadiness", own({ sequence: 1, keyspaces: [], unready: [], handOvers: [] })],
   ["reportUnreachable", { group, nodeId: "x", address: "x:1", why: "refused" }],
   ["reportKeyRules", { keyspace, gateway: "g", rules: ["host"] }],
+  ["reportLinks", { keyspace, senderId: "s", isProxy: true, isReady: true, links: [] }],
   ["checkIn", own({ address: "x:2", deleted: [] })],
   ["getCopy", ({ left }) => ({ ...left, nodeId: "a", copyId: 1 }), NOT_FOUND],
   [

@@ -3,7 +3,11 @@
  */
 
 import type { GroupId } from "../../../base/brands.ts";
-import { COPIES_VERSION, GROWTH_VERSION } from "../../../base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  DURABILITY_VERSION,
+  GROWTH_VERSION,
+} from "../../../base/cluster-version.ts";
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../../limits.ts";
 import { optional, present } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
@@ -45,6 +49,69 @@ export const reportUnreachable: Rpc<
   answer: message({ header, isLeader: bool }),
 });
 
+/** How often a sender repeats its report of links, while any is in doubt. */
+export const LINK_REPORT_MS = 10_000;
+/** The most links of a report, and suspects of a keyspace. */
+export const LINKS_MAX = 32;
+
+/** An owner that somebody cannot reach. */
+export interface Suspect {
+  readonly nodeId: string;
+  readonly address: string;
+}
+
+export interface Link extends Suspect {
+  /** Absent: the sender has reached the owner. */
+  readonly why?: string | undefined;
+}
+
+export interface ReportLinksRequest {
+  readonly keyspace: string;
+  readonly senderId: string;
+  readonly process?: string | undefined;
+  /** The node whose proxy sends the report. */
+  readonly nodeId?: string | undefined;
+  readonly isProxy: boolean;
+  readonly isReady: boolean;
+  readonly links: readonly Link[];
+}
+
+export interface ReportLinksAnswer {
+  readonly header: Header;
+  readonly isLeader: boolean;
+  readonly isCutOff: boolean;
+  readonly suspects: readonly Suspect[];
+}
+
+const suspect = { nodeId: name, address: text({ min: 1, max: ADDRESS_CHARS_MAX }) };
+const suspects = list(message<Suspect>(suspect), { max: LINKS_MAX });
+const PRINTABLE = { max: WHY_CHARS_MAX, pattern: /^[ -~]*$/, form: "printable ASCII" };
+
+/** Tells which owners the caller reaches. Below cluster version 8, the answer is INVALID. */
+export const reportLinks: Rpc<"directory", ReportLinksRequest, ReportLinksAnswer> = unary(
+  "directory",
+  "ReportLinks",
+  {
+    role: "reader",
+    scope: inKeyspace,
+    isRoutine: true,
+    retry: "idempotent",
+    group: (request) => request.keyspace,
+    onSplit: "byHandler",
+    leaderSince: () => DURABILITY_VERSION,
+    request: message({
+      keyspace: name,
+      senderId: text({ ...PRINTABLE, min: 1 }),
+      process: optional(text(PRINTABLE)),
+      nodeId: optional(name),
+      isProxy: bool,
+      isReady: bool,
+      links: list(message({ ...suspect, why: optional(text(PRINTABLE)) }), { max: LINKS_MAX }),
+    }),
+    answer: message({ header, isLeader: bool, isCutOff: bool, suspects }),
+  },
+);
+
 /** How often a process repeats its report, so that a new leader learns it. */
 export const KEY_RULES_REPORT_MS = 30_000;
 
@@ -62,6 +129,8 @@ export interface ReportKeyRulesRequest {
 export interface ReportKeyRulesAnswer {
   readonly header: Header;
   readonly isLeader: boolean;
+  /** The owners that the caller should try, and tell of with `reportLinks`. */
+  readonly suspects: readonly Suspect[];
 }
 
 /** Tells where the caller finds the key in HTTP requests. Older servers answer INVALID. */
@@ -79,11 +148,11 @@ export const reportKeyRules: Rpc<"directory", ReportKeyRulesRequest, ReportKeyRu
     request: message({
       keyspace: name,
       node: optional(owner),
-      gateway: optional(text({ max: WHY_CHARS_MAX, pattern: /^[ -~]*$/, form: "printable ASCII" })),
+      gateway: optional(text(PRINTABLE)),
       rules: keyRules,
       isWithdrawn: flag,
     }),
-    answer: message({ header, isLeader: bool }),
+    answer: message({ header, isLeader: bool, suspects }),
   },
 );
 

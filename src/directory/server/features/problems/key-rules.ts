@@ -14,6 +14,7 @@ import type { Finding } from "../../../verdict/problems.ts";
 import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, type ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Handler } from "../serving.ts";
+import { askProxy } from "./links.ts";
 
 /** One lost report does not end the problem. */
 const REPORT_LIFE_MS = 2.5 * KEY_RULES_REPORT_MS;
@@ -42,7 +43,9 @@ export const reportKeyRules: Handler<"reportKeyRules"> = async (groups, report, 
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const { group, isLeader } = shard.access;
-  const answer = ok({ header: headerOf(groups, group), isLeader });
+  const asked = { root: groups.rootState, shard, keyspaceId, nowMs: groups.clock.nowMs() };
+  const suspects = isLeader && isWithdrawn !== true ? askProxy(asked) : [];
+  const answer = ok({ header: headerOf(groups, group), isLeader, suspects });
   if (!isLeader) return answer;
   const sets = ruleSetsOf(shard, keyspaceId);
   const [id, who] = [ruleSetId(rules), node ? `node ${node.nodeId}` : `a gateway (${gateway})`];

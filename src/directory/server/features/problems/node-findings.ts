@@ -157,7 +157,7 @@ function isOverdue(
 
 /** The planner looks back only ten seconds, so it trusts a dead node whose leases are long. */
 export function hasMissedRenewals(
-  { logTimeMs, shard }: ViewSource,
+  { logTimeMs, shard }: Pick<ViewSource, "logTimeMs" | "shard">,
   { held, standings }: Session,
 ): boolean {
   if (standings.has(BASE_KEYSPACE_ID)) return false;

@@ -18,6 +18,7 @@ import { loadsOf } from "../load/shard-loads.ts";
 import { awaitedCopyFindings } from "./awaited-copies.ts";
 import { crashFindings } from "./crash-findings.ts";
 import { keyRuleFindings } from "./key-rules.ts";
+import { linkFindings } from "./links.ts";
 import {
   lateFleetFindings,
   misplacedFindings,
@@ -69,7 +70,12 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
       : "";
     const loads = loadsOf(groups, shard);
     const round = carryingRounder();
-    const ofNodes = [...nodes.findings, ...crashFindings(source, cluster)];
+    const silent = nodes.findings.filter(({ kind }) => kind === "nodeSilent");
+    const links = linkFindings(source.root, shard, source.nowMs).filter(
+      ({ kind, subject }) =>
+        kind !== "nodeUnreachable" || !silent.some((one) => one.subject === subject),
+    );
+    const ofNodes = [...nodes.findings, ...links, ...crashFindings(source, cluster)];
     const found = new Set(ofNodes.map(({ kind, subject }) => `${kind} ${subject}`));
     return {
       findings: inOrder([

@@ -1,6 +1,7 @@
 /**
  * Clients' reports of owners that they cannot reach (law 39). The shard's leader keeps the newest
  * report about each session in memory. Only the list of problems reads them, and no planner does.
+ * They name no sender, so the library makes them only where links.ts is not served.
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";

@@ -32,6 +32,8 @@ export class Attempt implements AttemptControl {
   progressMs: number = -Infinity;
   isSpare = false;
   isUnsent = false;
+  /** It counts as accepted only because its caller has left. */
+  isUnheard = false;
   readonly #clock: Clock;
   #cancel: (() => void) | undefined;
   #isAbandoned = false;

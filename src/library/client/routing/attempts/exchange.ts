@@ -51,7 +51,8 @@ export interface ExchangePlan<Value> {
   onSilence(): void;
   /** Called for each attempt that fails or is given up, until the exchange has a result. */
   onFailure(signal: Signal, attempt: Attempt): void;
-  onUnreachable(signal: Signal, attempt: Attempt): void;
+  /** The node has not responded. With a signal, a slow handler cannot explain that. */
+  onUnheard(attempt: Attempt, signal?: Signal): void;
 }
 
 export class Exchange<Value> {
@@ -110,6 +111,8 @@ export class Exchange<Value> {
     const plan = this.#plan;
     if (isOfNode(answer)) plan.target.noteAnswer(this.#nowMs);
     else this.#noteSilence(attempt);
+    if (isOfNode(answer) && !attempt.isUnheard) plan.target.heardAtMs = this.#nowMs;
+    else if (answer.ok || !attempt.showsUnreachable(answer.error)) plan.onUnheard(attempt);
     if (answer.ok) return this.#end(answer);
     const signal = answer.error;
     if (this.#isAtReplica && attempt !== this.#first) {
@@ -118,7 +121,7 @@ export class Exchange<Value> {
     }
     if (attempt.showsUnreachable(signal)) {
       plan.target.noteGone();
-      plan.onUnreachable(signal, attempt);
+      plan.onUnheard(attempt, signal);
     }
     if (this.#resolve !== undefined) plan.onFailure(signal, attempt);
     // Only the first attempt speaks for the handler. A repeat may be rejected while that runs.
@@ -160,6 +163,8 @@ export class Exchange<Value> {
     this.#checkRoute();
     if (nowMs >= this.#leaveAtMs) return this.#end(this.#unanswered);
     this.#lookLater();
+    const unheardMs = nowMs - Math.max(this.#first.sentMs, plan.target.heardAtMs);
+    if (unheardMs >= SILENT_MS) plan.onUnheard(this.#latest);
     if (this.#leaving !== undefined || nowMs - this.#progressMs < SILENT_MS) return;
     const quietSinceMs = Math.max(this.#first.sentMs, plan.target.answeredAtMs);
     const isQuiet = plan.attemptMs === undefined && nowMs - quietSinceMs >= SILENT_MS;

@@ -31,6 +31,8 @@ export class Target {
   told: NodeAddresses | undefined;
   /** undefined: its last word is newer than any request that it has left unanswered. */
   silence: Silence | undefined;
+  /** When it last responded. `answeredAtMs` also counts the requests that nobody waited for. */
+  heardAtMs: number = -Infinity;
   #book: Targets;
   /** Of the last word of each shard. */
   readonly #toldAt = new Map<GroupId, number>();

@@ -1,0 +1,8 @@
+import { hostname } from "node:os";
+import { NAME_CHARS_MAX } from "../common/wire/limits.ts";
+
+/** Tells an operator where to look for a gateway or a client, which has no id. */
+export function processName(): string {
+  const machine = hostname().replace(/[^\w.-]/g, "_");
+  return `${machine.slice(0, NAME_CHARS_MAX)}, pid ${process.pid}`;
+}
