@@ -1,3 +1,7 @@
+/**
+ * How a process without a node id is named in the reports that it sends to the cluster.
+ */
+
 import { hostname } from "node:os";
 import { NAME_CHARS_MAX } from "../common/wire/limits.ts";
 

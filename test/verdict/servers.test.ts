@@ -57,6 +57,32 @@ test("a report through a router shows on every server, moves nothing, and expire
   await expectEverywhere(cluster, "nodeUnreachable", []);
 });
 
+test("a report of links speaks for a node only with that node's credential", async () => {
+  const { client, cluster, grant, n1, routed, run } = await splittable();
+  const granted = await run(grant("a"));
+  const renewal = { owner: n1, group: SHARD, asOf: granted.descriptorRevision, except: [] };
+  await run(client.ownership.renew({ ...renewal, pair: { sequence: 1, nonce: 1 }, known: [] }));
+  const { route } = await run(client.directory.lookup({ keyspace, key: "a" }));
+  const link = { nodeId: "n1", address: there(route.addresses[0]) };
+  const report = { keyspace, senderId: "s", isProxy: true, isReady: true, links: [link] };
+  const broken = { ...report, nodeId: "n2", links: [{ ...link, why: "refused" }] };
+  const { follower } = await followerAndLeader(cluster);
+  for (const identity of [
+    { role: "node", name: "n2", keyspaces: undefined },
+    { role: "reader", name: "r", keyspaces: undefined },
+  ] as const) {
+    const context = { ...WAIT, caller: { identity, remote: "" } };
+    await cluster.answer(cluster.at(follower).directory.reportLinks(broken, context));
+  }
+  await expectEverywhere(cluster, "linkSuspect", [{ subject: keyspace }]);
+  await run(routed.directory.reportLinks(report));
+  const answer = await cluster.answer(cluster.at(follower).directory.reportLinks(report, WAIT));
+  expect(answer).toMatchObject({ isLeader: true, suspects: [link] });
+  await expectEverywhere(cluster, "clientCutOff", [{ subject: "gateway (r)" }, { subject: "n2" }]);
+  await cluster.clock.advance(26_000);
+  await expectEverywhere(cluster, "clientCutOff", []);
+});
+
 async function spread(): Promise<{ cluster: VirtualCluster; child: GroupId }> {
   const cluster = new VirtualCluster({ count: 7, shardReplicas: 3 });
   await cluster.create("kv");

@@ -32,7 +32,7 @@ class Mesh extends World {
     const { length: partitions } = ids;
     await mesh.keyspace({ kind: "hash", partitions, placement: "auto", leaseMs: 10_000 });
     for (const id of ids) await mesh.#addNode(id);
-    await mesh.until(() => [...ids].every((id) => mesh.node(id).ranges().length === 1));
+    await mesh.until(() => ids.split("").every((id) => mesh.node(id).ranges().length === 1));
     const routes = await mesh.cadastre.routes("kv");
     for (let at = 0; at < 100; at++) mesh.#keys.set(there(routes.peek(`k${at}`)?.nodeId), `k${at}`);
     return mesh;
@@ -142,7 +142,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("random cuts blame only the faulty (seed %i)
   const mesh = await Mesh.start("abcd");
   const owned = await mesh.ranges();
   await mesh.load(5_000 * prng.nextInteger(1, 6));
-  const { owner, sender } = { sender: pick("abcd"), owner: pick("abcd") };
+  const sender = pick("abcd");
+  const owner = pick("abcd");
   const hasDeafOwner = seed % 2 === 0;
   const hasCutSender = seed % 4 !== 0;
   if (hasDeafOwner) mesh.cut("abcd", owner, pick(FAULTS));
@@ -174,7 +175,7 @@ test.each(["ab", "abc"])(
     const mesh = await Mesh.start(ids);
     mesh.cut(ids, ids, "silent");
     await mesh.load(60_000);
-    expect(await mesh.problems()).toEqual([...ids].map((id) => `nodeUnreachable ${id}`));
+    expect(await mesh.problems()).toEqual(ids.split("").map((id) => `nodeUnreachable ${id}`));
     expect(mesh.unready).toBe("");
   },
 );
@@ -183,7 +184,7 @@ test("proxies stay ready if each of them misses another owner", async () => {
   const mesh = await Mesh.start("abc");
   for (const [from, to] of ["ab", "bc", "ca"]) mesh.cut(there(from), there(to), "refused");
   await mesh.load(60_000);
-  expect(await mesh.problems()).toEqual([..."abc"].map((id) => `clientCutOff ${id}`));
+  expect(await mesh.problems()).toEqual(["a", "b", "c"].map((id) => `clientCutOff ${id}`));
   expect(mesh.unready).toBe("");
 });
 
@@ -211,6 +212,21 @@ test.each(FAULTS)("a client with %s links is named, and no node", async (fault) 
   expect(await mesh.problems()).toEqual(["linkSuspect kv"]);
   await mesh.load(40_000);
   expect(await mesh.problems()).toEqual(["clientCutOff client"]);
+});
+
+test("an owner that serves with node.http is tried without running its handler", async () => {
+  const mesh = await Mesh.start("ab");
+  const handler = vi.fn(() => "");
+  mesh.node("b").http(handler);
+  mesh.proxies.delete("b");
+  await mesh.addClient("x");
+  mesh.cut("x", "b", "silent");
+  await mesh.load(60_000);
+  expect(await mesh.problems()).toEqual(["clientCutOff client"]);
+  const methods = (handler.mock.calls as unknown as [unknown, { method: string }][]).map(
+    ([, { method }]) => method,
+  );
+  expect(new Set(methods)).toEqual(new Set(["GET"]));
 });
 
 test("slow handlers cause no report", async () => {

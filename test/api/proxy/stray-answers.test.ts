@@ -1,7 +1,7 @@
 // Responses from an owner's address that no node has marked as its service's.
 import type { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { fleet, send } from "./fleet.ts";
+import { fleet, OPTIONS, send } from "./fleet.ts";
 
 const HANDSHAKE = { connection: "Upgrade", upgrade: "websocket" };
 const whole = (status: number, body = ""): string =>
@@ -52,6 +52,12 @@ test("a caller hears that another instance answers at the owner's address", asyn
     "at the address of node c, so check the address that it advertises",
   );
   expect(answer?.body).not.toContain(b.address);
+  // Another proxy that tries the address must not take the answer for the owner's.
+  world.cadastre.gateway(OPTIONS);
+  await world.until(async () => {
+    const { problems } = await world.cadastre.client.directory.getVerdict({});
+    return problems.every(({ kind }) => kind !== "linkSuspect");
+  });
   const verdict = await world.cadastre.client.directory.getVerdict({});
   expect(JSON.stringify(verdict)).toContain("node c is unreachable");
 });

@@ -115,7 +115,7 @@ test("slow calls to 50 ranges cost a lookup each, less than one a second, and no
     Promise.all(keys.map((key) => cache.withOwner(key, slowFirst(world, 40_000), PATIENT))),
   );
   expect(world.lookups.flatMap((lookup) => lookup.keys).length).toBeLessThan(50 + 40);
-  expect(world.network.callsOf("reportUnreachable")).toEqual([]);
+  expect(world.network.callsOf("reportLinks")).toEqual([]);
 });
 
 test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
@@ -125,13 +125,30 @@ test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
     world.nodes = () => signal;
     const limits = { deadlineMs: LEASE_MS + 25_000 };
     await world.run(Promise.all(["a", "b", "c"].map((key) => world.begin(cache, key, limits))));
-    const reports = world.network.callsOf("reportUnreachable");
+    const reports = world.network.callsOf("reportLinks");
     // No server of this world says that it leads, so each report is sent twice.
     expect(reports).toHaveLength(2 * 3);
-    expect(reports[0]?.request).toMatchObject({ nodeId: "n1", address: "n1:1" });
+    expect(reports[0]?.request).toMatchObject({ links: [{ nodeId: "n1", address: "n1:1" }] });
     expect(reports[0]?.atMs).toBeGreaterThan(LEASE_MS);
   },
 );
+
+test("a cluster that takes no reports of links gets one without a sender", async () => {
+  const { cache, world } = await warmBench({ watch: true });
+  world.isOld = true;
+  world.nodes = () => REFUSED_CONNECTION;
+  await world.run(world.begin(cache, "a", { deadlineMs: LEASE_MS + 5_000 }));
+  const [report] = world.network.callsOf("reportUnreachable");
+  expect(report?.request).toMatchObject({ group: 1, nodeId: "n1", address: "n1:1" });
+});
+
+test("one refused connection is not reported", async () => {
+  const { cache, world } = await warmBench({ watch: true });
+  world.nodes = () => REFUSED_CONNECTION;
+  await world.run(world.begin(cache, "a", { deadlineMs: 100 }));
+  await world.clock.advance(40_000);
+  expect(world.network.callsOf("reportLinks")).toEqual([]);
+});
 
 test.each([12_000, 21_000, 33_000, 45_000])(
   "a client that was itself cut off for %i ms reports no owner when it returns",
@@ -144,7 +161,7 @@ test.each([12_000, 21_000, 33_000, 45_000])(
     world.clock.after(ms + 3_000, () => (world.nodes = () => undefined));
     expect(await world.ask(cache, "a", PATIENT)).toMatchObject({ value: "n1" });
     await world.clock.advance(20_000);
-    const reports = world.network.callsOf("reportUnreachable");
+    const reports = world.network.callsOf("reportLinks");
     expect(reports.filter(({ atMs }) => atMs >= returnMs)).toEqual([]);
   },
 );

@@ -1,4 +1,4 @@
-// Law 60: no piece of a stream leaves before the in-sync copies have the writes that it may show.
+// No piece of a stream leaves before the in-sync copies have the writes that it may show.
 import { expect, test } from "vitest";
 import type { KeyspaceOptions } from "../../../../src/index.ts";
 import { latch } from "../../../kit/virtual/time.ts";

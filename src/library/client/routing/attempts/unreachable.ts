@@ -17,8 +17,10 @@ const WHY_CHARS_MAX = 256;
 /** A timer may fire a little before the clock says so. */
 const TIMER_SLACK_MS = 10;
 
-/** Resolves with why nothing answers at the node's address, or with undefined. It never rejects. */
-export type Probe = (node: Suspect) => Promise<string | undefined>;
+/** "unclear": a program has answered, which may be the node's own or another one. */
+export type Probed = "reached" | "unclear" | { readonly why: string };
+/** It never rejects. */
+export type Probe = (node: Suspect) => Promise<Probed>;
 
 export interface ProxyFacts {
   /** A gateway has none. */
@@ -132,14 +134,8 @@ export class UnreachableOwners {
       if (nowMs - doubt.sinceMs >= this.#patienceMs) asked.set(nodeId, { nodeId, ...doubt });
     }
     asked.delete(this.proxy?.nodeId ?? "");
-    const tries = [...asked.values()].slice(0, LINKS_MAX).map(async (one) => {
-      const { address, nodeId, notedAtMs = -Infinity, sinceMs = nowMs } = one;
-      const hasLasted = notedAtMs - sinceMs >= this.#patienceMs / 2;
-      const isKnown = one.why !== undefined && hasLasted && nowMs - notedAtMs <= LINK_REPORT_MS;
-      const why = isKnown ? one.why : await this.probe?.({ nodeId, address });
-      return { nodeId, address, why: why === undefined ? why : printable(why) };
-    });
-    const tried = await Promise.all(tries);
+    const tries = [...asked.values()].slice(0, LINKS_MAX).map((one) => this.#try(one, nowMs));
+    const tried = (await Promise.all(tries)).filter((link) => link !== undefined);
     const links = this.proxy ? tried : tried.filter(({ why }) => why !== undefined);
     if (!wasAsked && links.every(({ why }) => why === undefined)) return;
     try {
@@ -150,6 +146,18 @@ export class UnreachableOwners {
       this.#suspects = [];
       await Promise.allSettled(links.map((link) => this.#reportAlone(link, asked)));
     }
+  }
+
+  /** undefined: nothing can be said of the link. */
+  async #try(asked: Suspect & Partial<Doubt>, nowMs: number): Promise<Link | undefined> {
+    const { address, nodeId, notedAtMs = -Infinity, sinceMs = nowMs, why } = asked;
+    const hasLasted = notedAtMs - sinceMs >= this.#patienceMs / 2;
+    const isKnown = why !== undefined && hasLasted && nowMs - notedAtMs <= LINK_REPORT_MS;
+    const probed = isKnown ? { why } : await this.probe?.({ nodeId, address });
+    if (typeof probed === "object") return { nodeId, address, why: printable(probed.why) };
+    const { heardAtMs = -Infinity } = this.#known.map.targets.find(nodeId) ?? {};
+    const isReached = probed === "reached" || nowMs - heardAtMs < this.#patienceMs;
+    return isReached ? { nodeId, address } : undefined;
   }
 
   /** A follower's answer names the leader, so the second call reaches it. */
