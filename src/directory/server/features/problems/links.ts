@@ -109,7 +109,8 @@ export function linkFindings(root: RootState, shard: ShardGroup, nowMs: number):
     for (const [nodeId, link] of inquiry.suspects) {
       if (inquiry.reachedIds.has(nodeId)) continue;
       if (nowMs - link.sinceMs < waitMs) {
-        const cause = `a client cannot reach an owner (${errorOf(link)})`;
+        const { name, nodeId: senderId } = link.sender;
+        const cause = `${senderId ? "node" : "a"} ${name} has reported it (${errorOf(link)})`;
         findings.push({ kind: "linkSuspect", subject: keyspace, keyspace, cause });
         continue;
       }
