@@ -8,8 +8,7 @@ import { commandLine } from "../../src/common/base/text/command-line.ts";
 import { problemsOf } from "../../src/directory/verdict/problems.ts";
 import { there } from "../there.ts";
 import { readSources } from "../tidy/source.ts";
-import { FakeDirectory } from "./commands/fake-directory.ts";
-import { runVerb } from "./commands/run-verb.ts";
+import { Operator } from "./placement/operator.ts";
 
 function argumentsOf(line: string): string[] {
   const script = `cadastre() { printf '%s\\n' "$@"; }; ${line}`;
@@ -23,13 +22,14 @@ function suggestedIn(message: string): string[] {
 test.each(["orders", "--help", "-h", "-o", "-ojson", "--timeout", "--", "-", "-1", "help"])(
   "the commands suggested for a keyspace named %s work",
   async (name) => {
-    const fake = new FakeDirectory();
+    const operator = new Operator();
+    const run = ([verb = "", ...words]: readonly string[]) => operator.run(verb, ...words);
     const list = argumentsOf(commandLine("range list", [], { keyspace: name }));
-    const created = await runVerb(fake, suggestedIn((await runVerb(fake, list)).err));
-    expect(created.out).toContain(`Created keyspace ${name}:`);
+    const created = await run(suggestedIn((await run(list)).stderr));
+    expect(created.stdout).toContain(`Created keyspace ${name}:`);
     const [problem] = problemsOf([{ kind: "rangesUnowned", subject: name, count: 1, cause: "" }]);
-    const unowned = await runVerb(fake, suggestedIn(there(problem).remedy));
-    expect(unowned.out).toContain(there(fake.ranges.get(name)?.[0]).descriptor.rangeId);
+    const unowned = await run(suggestedIn(there(problem).remedy));
+    expect(unowned.stdout).toMatch(/^1\.\d+\.0 /m);
   },
 );
 

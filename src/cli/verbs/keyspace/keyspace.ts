@@ -74,10 +74,7 @@ export function keyspaceCommand(world: VerbWorld): CommandModule {
         .command("keyspace")
         .description("Create, update, delete, show and list keyspaces.");
       addExamples(keyspace, [
-        {
-          run: "npx cadastre keyspace create demo --split-at g,m,t --placement auto",
-          does: "four ranges",
-        },
+        { run: "npx cadastre keyspace create demo --placement auto", does: "one range" },
         { run: "npx cadastre keyspace list", does: "show all keyspaces" },
       ]);
       registerCreate(keyspace, context, world);
