@@ -90,7 +90,9 @@ export async function warnOfUnappliedTerms(
     const wanted = options[term] ?? actual;
     if (termText(wanted) === termText(actual)) continue;
     const update = commandLine("keyspace update", [name], flagsFor(term, wanted));
-    warn(`${option} ${termText(wanted)}`, termText(actual), `run \`${update}\``);
+    const isIdle = term === "repairAfterMs" && settings.replicas === 1;
+    const remedy = isIdle ? "give the keyspace replicas first" : `run \`${update}\``;
+    warn(`${option} ${termText(wanted)}`, termText(actual), remedy);
   }
   if (record.uncounted === true) return;
   // After a split or merge the first count is unknown, and more ranges than asked for are normal.

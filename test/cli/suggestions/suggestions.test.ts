@@ -1,57 +1,37 @@
 // A command that a message suggests achieves what the message says. Every suggestion in the source
-// uses verbs and flags that exist, and its kind has a scenario or is listed as not run.
+// uses verbs and flags that exist, and its kind has a scenario or names the test that runs it.
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { Desk } from "./desk.ts";
 import { allSuggestions, suggestionsIn } from "./find.ts";
 import { KEYSPACE_SCENARIOS } from "./keyspaces.ts";
 import { NODE_SCENARIOS } from "./nodes.ts";
+import { RARE_SCENARIOS } from "./rare.ts";
 import { SERVER_SCENARIOS } from "./servers.ts";
 
-const SCENARIOS = [...KEYSPACE_SCENARIOS, ...NODE_SCENARIOS, ...SERVER_SCENARIOS];
-
-/** No scenario takes these from their messages, so only their verbs and flags are checked. */
-const NOT_RUN: readonly string[] = [
-  // The console builds these in a browser.
-  "grant --dry-run --range --to",
-  "node can-stop",
-  "range history",
-  "top keys --keyspace",
-  // These need real processes, or the data directories of stopped servers.
-  "backup save",
-  "backup verify",
-  "certs init --dir --servers",
-  "certs issue --dir --host --role",
-  "cluster rebuild",
-  "cluster rebuild --generation",
-  "cluster recover",
-  "cluster replace",
-  "completion fish",
-  "data export --to",
-  "dev",
-  "dev restart",
-  "serve --insecure",
-  // These change state, and their messages need a rare situation.
-  "backup resume",
-  "cluster add --voter",
-  "grant --range --to",
-  "import",
-  "keyspace update --min-in-sync --replicas",
-  "move start --from",
-  "node re-onboard --range",
-  "shard move",
-  "shard split",
-  "split",
-  // These only show something.
-  "backup status",
-  "balancer plan",
-  "certs",
-  "certs issue --help",
-  "explain error",
-  "keyspace list",
-  "range check",
-  "range list --all",
-  "range list --limit",
+const SCENARIOS = [
+  ...KEYSPACE_SCENARIOS,
+  ...NODE_SCENARIOS,
+  ...SERVER_SCENARIOS,
+  ...RARE_SCENARIOS,
 ];
+
+/** These need real processes, or the data directories of stopped servers. These tests run them. */
+const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
+  "backup save": "integration/backup/verbs",
+  "backup verify": "integration/backup/verbs",
+  "cluster rebuild": "integration/backup/rebuild",
+  "cluster rebuild --generation": "integration/backup/rebuild",
+  "cluster recover": "integration/backup/drill",
+  "cluster replace": "integration/cli/manual",
+  "completion fish": "cli/completion",
+  "data export --to": "integration/backup/data",
+  dev: "integration/cli/dev",
+  "dev restart": "integration/cli/dev-cluster",
+  "serve --insecure": "integration/security/three-machines",
+  // Its message adds the flag --overrule for each node.
+  "backup resume": "lineage/deleted-keyspaces",
+};
 
 const suggestions = allSuggestions();
 
@@ -74,11 +54,16 @@ test("every suggestion uses verbs and flags that exist", () => {
   expect(suggestions.filter(({ unknown }) => unknown.length > 0)).toEqual([]);
 });
 
-test("every kind of suggestion has a scenario, or is listed as not run", () => {
+test("every kind of suggestion has a scenario, or names the test that runs it", () => {
   const played = new Set(SCENARIOS.map(({ kind }) => kind));
   const found = new Set(suggestions.map(({ kind }) => kind));
-  expect(found).toEqual(new Set([...played, ...NOT_RUN]));
-  expect(NOT_RUN.filter((kind) => played.has(kind))).toEqual([]);
+  expect(found).toEqual(new Set([...played, ...Object.keys(RUN_ELSEWHERE)]));
+  expect(Object.keys(RUN_ELSEWHERE).filter((kind) => played.has(kind))).toEqual([]);
+});
+
+test.for(Object.entries(RUN_ELSEWHERE))("%s is in the test %s", ([kind, name]) => {
+  const text = readFileSync(new URL(`../../${name}.test.ts`, import.meta.url), "utf8");
+  expect(kind.split(" ").filter((word) => !text.includes(word))).toEqual([]);
 });
 
 for (const scenario of SCENARIOS) {

@@ -4,7 +4,7 @@ import { Prng } from "../../../src/common/base/prng.ts";
 import { there } from "../../there.ts";
 import { Fault } from "../gray/waits/fault.ts";
 import { anyKey, edge, hotKey, type Load } from "./loads.ts";
-import { KEYS, KEYSPACE, Stage } from "./stage.ts";
+import { CALLERS, KEYS, KEYSPACE, Stage } from "./stage.ts";
 import { MINUTE_MS, ON_ABORT, slowLoad } from "./troubles.ts";
 
 const SLOW = { timeout: 120_000 };
@@ -198,4 +198,18 @@ describe("a drain", () => {
       expect.not.stringContaining("node a keeps"),
     ]);
   });
+});
+
+test.for([
+  ["others reach", true, /^degraded\na client \(.*\) is cut off from owners of kv[^\n]*$/],
+  ["nobody else uses", false, /node a is unreachable.*node b is unreachable/s],
+] as const)("without a proxy, a client that reaches no owner that %s", async ([, isUsed, said]) => {
+  const stage = await stageOf("ab", "count");
+  for (const callerId of isUsed ? ["caller-1"] : CALLERS)
+    for (const nodeId of "ab") stage.cut(callerId, nodeId, "silent");
+  for (let round = 0; round < 12; round++) {
+    void stage.ask();
+    await stage.cluster.clock.advance(5_000);
+  }
+  expect(await problemsOf(stage)).toMatch(said);
 });

@@ -95,7 +95,7 @@ export const NODE_WORDS: Readonly<Record<NodeProblem, Words>> = {
   linkSuspect: ({ subject }) => [
     "warning",
     `keyspace ${subject}: a link to an owner is broken`,
-    "look again in a minute, when its proxies have found out which side is at fault",
+    "look again in a minute, when the cluster has found out which side is at fault",
   ],
   rangesMisplaced: ({ count, keyspace = "", subject }) => [
     "warning",

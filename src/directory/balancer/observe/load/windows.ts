@@ -218,6 +218,14 @@ export class LoadWindows {
     return rates.length === 0 ? 0 : Math.min(...rates);
   }
 
+  /** Whether a report that covers only later times has counted a request. */
+  hasServedSince(nodeId: string, sinceMs: number): boolean {
+    const reports = this.#nodes.get(nodeId)?.reports ?? [];
+    return reports.some(
+      ({ atMs, elapsedMs, requests }) => requests > 0 && atMs - elapsedMs >= sinceMs,
+    );
+  }
+
   /** The time that the node's reports cover, and how long ago the last of them came. */
   coverageOf(nodeId: string): { readonly coveredMs: number; readonly agoMs: number } {
     const reports = this.#nodes.get(nodeId)?.reports ?? [];

@@ -7,6 +7,7 @@
 
 import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { REPORT_EVERY_MS } from "../../../../common/base/usage.ts";
 import type { Identity } from "../../../../common/tls/identity.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -15,6 +16,7 @@ import {
   LINK_REPORT_MS,
   LINKS_MAX,
 } from "../../../../common/wire/rpcs/cluster/problems.ts";
+import type { LoadWindows } from "../../../balancer/observe/load/windows.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 import { counted } from "../../../verdict/words/phrases.ts";
@@ -29,6 +31,8 @@ const REPORT_LIFE_MS = 2.5 * LINK_REPORT_MS;
 const STAND_IN_MS = 1.5 * LINK_REPORT_MS;
 /** Every proxy has heard of a suspect within this time, and has tried it. */
 const INQUIRY_MS = KEY_RULES_REPORT_MS + 5_000;
+/** Two load reports of an owner arrive within this time. */
+const LOAD_INQUIRY_MS = 3 * REPORT_EVERY_MS;
 const PROXY_LIFE_MS = 2.5 * KEY_RULES_REPORT_MS;
 const SENDERS_MAX = 1_024;
 
@@ -92,11 +96,21 @@ export function askProxy(place: LinkPlace): api.Suspect[] {
   return toSuspects(inquire(place));
 }
 
-export function linkFindings(root: RootState, shard: ShardGroup, nowMs: number): Finding[] {
+export function linkFindings(
+  root: RootState,
+  shard: ShardGroup,
+  loads: LoadWindows,
+  nowMs: number,
+): Finding[] {
   return [...(BY_SHARD.get(shard)?.keys() ?? [])].flatMap((keyspaceId) => {
     const keyspace = shard.state.keyspaces.get(keyspaceId)?.terms.name;
     if (keyspace === undefined) return [];
-    const inquiry = inquire({ root, shard, keyspaceId, nowMs });
+    const heard = inquire({ root, shard, keyspaceId, nowMs });
+    const hasProxy = nowMs - heard.proxyAtMs <= PROXY_LIFE_MS;
+    const lone = hasProxy ? [] : loneLinks(heard);
+    const served = lone.filter(({ nodeId, sinceMs }) => loads.hasServedSince(nodeId, sinceMs));
+    const reachedIds = new Set([...heard.reachedIds, ...served.map(({ nodeId }) => nodeId)]);
+    const inquiry = { ...heard, reachedIds };
     const findings: Finding[] = [];
     for (const sender of inquiry.senders.values()) {
       const [first, ...others] = faultsOf(inquiry, sender);
@@ -105,10 +119,12 @@ export function linkFindings(root: RootState, shard: ShardGroup, nowMs: number):
       const cause = `it cannot reach ${owners} that others reach (${errorOf(first)})`;
       findings.push({ kind: "clientCutOff", subject: sender.name, keyspace, cause });
     }
-    const waitMs = nowMs - inquiry.proxyAtMs > PROXY_LIFE_MS ? 0 : INQUIRY_MS;
     for (const [nodeId, link] of inquiry.suspects) {
       if (inquiry.reachedIds.has(nodeId)) continue;
-      if (nowMs - link.sinceMs < waitMs) {
+      const isLone = lone.some((one) => one.nodeId === nodeId);
+      // A sender that is known to be cut off says nothing about an owner that nobody else uses.
+      if (isLone && served.some(({ sender }) => sender === link.sender)) continue;
+      if (nowMs - link.sinceMs < (hasProxy ? INQUIRY_MS : isLone ? LOAD_INQUIRY_MS : 0)) {
         const { name, nodeId: senderId } = link.sender;
         const cause = `${senderId ? "node" : "a"} ${name} has reported it (${errorOf(link)})`;
         findings.push({ kind: "linkSuspect", subject: keyspace, keyspace, cause });
@@ -181,6 +197,23 @@ function inquire(place: LinkPlace): Inquiry {
     if (suspects.size < LINKS_MAX && !suspects.has(link.nodeId)) suspects.set(link.nodeId, link);
   }
   return { ...reports, suspects, reachedIds };
+}
+
+/**
+ * The broken links of each sender that is alone in failing to reach several owners. Without a proxy
+ * as a witness, the requests that those owners still get show that others reach them. One such link
+ * would prove nothing, because an owner may be serving only its own process.
+ */
+function loneLinks({ senders }: Inquiry): (KeptLink & { readonly sender: Sender })[] {
+  const broken = [...senders.values()].map((sender) =>
+    sender.links.filter(isBroken).map((link) => ({ ...link, sender })),
+  );
+  const counts = new Map<string, number>();
+  for (const { nodeId } of broken.flat()) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
+  return broken.flatMap((links) => {
+    const own = links.filter(({ nodeId }) => counts.get(nodeId) === 1);
+    return own.length > 1 ? own : [];
+  });
 }
 
 /** Whether the link leads to the present address of a process that renews and has ranges. */

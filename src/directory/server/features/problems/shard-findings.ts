@@ -71,7 +71,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
     const loads = loadsOf(groups, shard);
     const round = carryingRounder();
     const silent = nodes.findings.filter(({ kind }) => kind === "nodeSilent");
-    const links = linkFindings(source.root, shard, source.nowMs).filter(
+    const links = linkFindings(source.root, shard, loads, source.nowMs).filter(
       ({ kind, subject }) =>
         kind !== "nodeUnreachable" || !silent.some((one) => one.subject === subject),
     );
