@@ -97,7 +97,6 @@ export async function openNode<Node>(
       epochs: options.epochs ?? data,
       ...usersOf(life, observer),
       ...attachment?.seatOptions,
-      longestPauseMs: host.log && host.watchPauses?.(stopped),
       voidProof: () => data.voidProof(),
       openSender: renewals?.openSender,
       onEvent: (event) => {
@@ -118,12 +117,14 @@ export async function openNode<Node>(
 
 /** As `takeSeat`, and lists the node among those of its process until it has stopped. */
 async function takeLocalSeat(
-  { localNodes }: Host,
+  { localNodes, log, watchPauses }: Host,
   stopped: AbortSignal,
   options: SeatOptions,
 ): Promise<Seat> {
   const registered = await untilAvailable(() => registerProcess(options, localNodes), options);
-  const seat = new Seat(options, registered);
+  // Only a log would show the pauses.
+  const longestPauseMs = log && watchPauses?.(stopped);
+  const seat = new Seat({ ...options, longestPauseMs }, registered);
   if (!stopped.aborted) localNodes?.add(seat);
   stopped.addEventListener("abort", () => localNodes?.delete(seat), { once: true });
   return seat;
