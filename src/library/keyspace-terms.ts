@@ -89,7 +89,9 @@ export async function warnOfUnappliedTerms(
     const term = option as keyof typeof settings;
     const wanted = options[term] ?? actual;
     if (termText(wanted) === termText(actual)) continue;
-    const update = commandLine("keyspace update", [name], flagsFor(term, wanted));
+    const needsAuto = wanted === "load" && settings.placement !== "auto";
+    const flags = { ...flagsFor(term, wanted), ...(needsAuto && { placement: "auto" }) };
+    const update = commandLine("keyspace update", [name], flags);
     const isIdle = term === "repairAfterMs" && settings.replicas === 1;
     const remedy = isIdle ? "give the keyspace replicas first" : `run \`${update}\``;
     warn(`${option} ${termText(wanted)}`, termText(actual), remedy);

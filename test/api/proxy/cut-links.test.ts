@@ -239,3 +239,11 @@ test("slow handlers cause no report", async () => {
     expect(await mesh.problems()).toEqual([]);
   }
 });
+
+test("of two nodes, the one that a gateway shows to be cut off gives way to the other", async () => {
+  const mesh = await Mesh.start("ab");
+  await mesh.addGateway("g");
+  mesh.cut("a", "b", "refused");
+  await mesh.load(90_000);
+  expect([await mesh.problems(), mesh.unready]).toEqual([["clientCutOff a"], "a"]);
+});

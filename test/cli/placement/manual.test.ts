@@ -5,9 +5,9 @@ import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 
 /** Node a has the first two of three ranges. */
-async function granted(): Promise<VirtualNodes> {
+async function granted(data: "none" | "local" = "none"): Promise<VirtualNodes> {
   const placed = new VirtualNodes();
-  await placed.create({ partitions: 3, placement: "manual" });
+  await placed.create({ partitions: 3, placement: "manual", data });
   await placed.join("a");
   await placed.pass(1_000);
   for (const { descriptor } of (await placed.ranges()).slice(0, 2)) {
@@ -63,4 +63,15 @@ test("ranges that were released are a notice, whatever becomes of their node", a
   await placed.run(seat.close({ release: true }));
   await placed.pass(15_000);
   expect((await statusOf(placed)).line).toBe("healthy,rangesUngranted 3");
+});
+
+test("with local data, the advice is to start the owner first", async () => {
+  const placed = await granted("local");
+  await placed.kill("a");
+  await placed.pass(15_000);
+  const { remedy } = there((await statusOf(placed)).listed[0]);
+  expect(remedy).toMatch(/^start a, which has their data/);
+  await placed.join("a");
+  await placed.cli(there(remedy.split(/`cadastre |`/)[1]));
+  await placed.until({ a: 3 });
 });

@@ -213,3 +213,15 @@ test.for([
   }
   expect(await problemsOf(stage)).toMatch(said);
 });
+
+test("the only gateway is blamed for the owners that it misses and clients reach", async () => {
+  const stage = await stageOf("ab", "count");
+  const askGateway = stage.addGateway("g");
+  for (const nodeId of "ab") stage.cut("g", nodeId, "refused");
+  for (let round = 0; round < 14; round++) {
+    await stage.cluster.clock.advance(5_000);
+    askGateway();
+    void stage.ask();
+  }
+  expect(await problemsOf(stage)).toMatch(/^degraded\na gateway .* is cut off[^\n]*$/);
+});

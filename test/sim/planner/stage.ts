@@ -3,12 +3,14 @@
  * clients whose links can be cut, and a record of the planner's steps and of failed requests.
  */
 
+import { request } from "node:http";
 import { Duplex } from "node:stream";
 import type { Revision } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { spanContains } from "../../../src/common/base/span.ts";
 import type { Problem } from "../../../src/common/wire/api.ts";
 import type { Cadastre, KeyspaceOptions, Routes, StorageNode } from "../../../src/index.ts";
+import { endpointOf } from "../../../src/library/http/client/endpoint.ts";
 import type { Dial } from "../../../src/library/http/client/types.ts";
 import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
 import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
@@ -151,6 +153,26 @@ export class Stage {
       ),
     );
     return answers.filter(({ status }) => status === "rejected").length / answers.length;
+  }
+
+  /** A gateway, which asks for every key by itself when the result is called. */
+  addGateway(id: string): () => void {
+    const gateway = this.#connect(id).gateway({ keyspace: KEYSPACE, key: "/t/:key" });
+    this.#http.serve(`${id}:80`, gateway);
+    const agent = this.#http.agent();
+    const send = (key: string, socket: Duplex): void => {
+      const sent = request({ path: `/t/${key}`, createConnection: () => socket });
+      sent
+        .on("response", (response) => response.resume())
+        .on("error", () => {})
+        .end();
+      this.cluster.clock.after(DEADLINE_MS, () => socket.destroy());
+    };
+    const dial = { endpoint: there(endpointOf(`${id}:80`, id)), isAbandoned: () => false };
+    return () => {
+      for (const key of KEYS)
+        agent.dial({ ...dial, onSocket: (socket) => send(key, socket), onError: () => {} });
+    };
   }
 
   verdict(): Promise<{ verdict: string; problems: readonly Problem[] }> {

@@ -52,7 +52,8 @@ export async function update(
 }
 
 export function balancingText({ adviseOnly, balanceBy, splitBytes }: Settings): string {
-  const splits = splitBytes === 0 ? "no splits by size" : `splits above ${splitBytes} bytes`;
+  const when = balanceBy === "load" ? "" : " while it is balanced by load";
+  const splits = splitBytes === 0 ? "no splits by size" : `splits above ${splitBytes} bytes${when}`;
   return [
     ...(balanceBy === undefined ? [] : [`balanced by ${balanceBy}`]),
     ...(adviseOnly === undefined ? [] : [`the balancer ${adviseOnly ? "only advises" : "acts"}`]),

@@ -53,7 +53,8 @@ const ROWS: readonly (readonly [string, Expected?])[] = [
   ["range get RANGE"],
   ["range get SPLIT_OFF"],
   ["range history RANGE"],
-  ["range check", ALL],
+  // No node has a mover, so none is checked.
+  ["range check", { ...ALL, exit: 7 }],
   ["explain route x --keyspace kv"],
   ["explain range SPLIT_OFF"],
   ["watch --keyspace map", { waitsMs: WATCH_MS }],

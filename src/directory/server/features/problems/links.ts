@@ -107,8 +107,11 @@ export function linkFindings(
     if (keyspace === undefined) return [];
     const heard = inquire({ root, shard, keyspaceId, nowMs });
     const hasProxy = nowMs - heard.proxyAtMs <= PROXY_LIFE_MS;
-    const lone = hasProxy ? [] : loneLinks(heard);
-    const served = lone.filter(({ nodeId, sinceMs }) => loads.hasServedSince(nodeId, sinceMs));
+    const lone = loneLinks(heard);
+    // The sender may be the only proxy. Any other has had its say when the inquiry ends.
+    const served = lone
+      .filter(({ sinceMs }) => !hasProxy || nowMs - sinceMs >= INQUIRY_MS)
+      .filter(({ nodeId, sinceMs }) => loads.hasServedSince(nodeId, sinceMs));
     const reachedIds = new Set([...heard.reachedIds, ...served.map(({ nodeId }) => nodeId)]);
     const inquiry = { ...heard, reachedIds };
     const findings: Finding[] = [];
@@ -186,7 +189,8 @@ function inquire(place: LinkPlace): Inquiry {
   for (const [id, sender] of reports.senders) {
     const isExpired = place.nowMs - sender.atMs > REPORT_LIFE_MS;
     sender.links = isExpired ? [] : sender.links.filter((link) => isOfOwner(place, link));
-    if (sender.links.length === 0) reports.senders.delete(id);
+    // A proxy that is the only suspect has no link to report, but can still stand in for another.
+    if (isExpired || (sender.links.length === 0 && !sender.isProxy)) reports.senders.delete(id);
     for (const link of sender.links) {
       if (isBroken(link)) broken.push({ ...link, sender });
       else reachedIds.add(link.nodeId);
@@ -200,8 +204,8 @@ function inquire(place: LinkPlace): Inquiry {
 }
 
 /**
- * The broken links of each sender that is alone in failing to reach several owners. Without a proxy
- * as a witness, the requests that those owners still get show that others reach them. One such link
+ * The broken links of each sender that is alone in failing to reach several owners. Without another
+ * witness, the requests that those owners still get show that others reach them. One such link
  * would prove nothing, because an owner may be serving only its own process.
  */
 function loneLinks({ senders }: Inquiry): (KeptLink & { readonly sender: Sender })[] {

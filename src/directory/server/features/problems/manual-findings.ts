@@ -42,7 +42,10 @@ export function* manualFindings(source: ViewSource): Generator<Finding> {
     const remedy = `grant them to a running node, or let the cluster do that with \`${command}\``;
     if (count > 0) {
       const cause = `${nodeId} has lost its lease, and the keyspace is placed by hand`;
-      yield { kind: "rangesUnowned", ...about, count, cause, remedy };
+      const start = `start ${nodeId}, which has their data, and then grant them to it or run`;
+      const isLocal = terms.dataKind === "local";
+      const next = isLocal ? `${start} \`${command}\`` : remedy;
+      yield { kind: "rangesUnowned", ...about, count, cause, remedy: next };
     }
     // An older server could not list a problem of this kind.
     if (count === unownedCount || root.version < DURABILITY_VERSION) continue;
