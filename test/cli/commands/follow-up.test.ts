@@ -66,7 +66,8 @@ const WAITS = [
 test.each(WAITS)("%s outlasts a poll that times out", async (line, rpc) => {
   const { cli } = await start(rpc, 2_500);
   expect(await cli(`${line} --timeout 1s`)).toMatchObject({
-    exitCode: 0,
+    // These nodes have no mover, so none is checked.
+    exitCode: line === "range check" ? 7 : 0,
     stderr: expect.stringContaining("Still waiting") as string,
   });
 });
