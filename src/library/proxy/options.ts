@@ -51,7 +51,7 @@ export interface ProxyStats {
   /** The route map has been loaded. */
   readonly isReady: boolean;
   /** It cannot reach owners that another ready proxy reaches. Fail your readiness probe then. */
-  readonly isCutOff: boolean;
+  readonly isCutOff?: boolean;
   /** Requests that have not ended, including those in `waiting` and `streams`. */
   readonly open: number;
   /** Requests that no owner has taken yet. */

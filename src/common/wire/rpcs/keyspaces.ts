@@ -236,7 +236,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
           return new Flaw(problem, "min_in_sync");
         }
         if (request.balanceBy === "load" && request.placement !== "auto") {
-          return new Flaw("by load needs automatic placement; set placement too", "balance_by");
+          return new Flaw("is load, which needs automatic placement; set that too", "balance_by");
         }
         if (request.splitBytes && request.balanceBy !== "load") {
           return new Flaw("needs balancing by load; set balance_by too", "split_bytes");
