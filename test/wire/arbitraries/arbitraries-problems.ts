@@ -53,7 +53,11 @@ export function problemSamples({ group, header, name }: Words) {
         rules: names,
         isWithdrawn: fc.constantFrom(true, undefined),
       }),
-      answer: fc.record({ header, isLeader: fc.boolean(), suspects }),
+      answer: fc.record({
+        header,
+        isLeader: fc.boolean(),
+        suspects: suspects.map((all) => (all.length > 0 ? all : undefined)),
+      }),
     },
     reportLinks: {
       request: fc.record({

@@ -80,7 +80,7 @@ export class KeyRuleReporter {
       let answer = await host.client.directory.reportKeyRules(report);
       // A follower's answer names the leader, so the second call reaches it.
       if (!answer.isLeader) answer = await host.client.directory.reportKeyRules(report);
-      for (const witness of this.#witnesses) witness.tryOwners(answer.suspects);
+      for (const witness of this.#witnesses) witness.tryOwners(answer.suspects ?? []);
     };
     this.#sent = this.#sent.then(send).catch(() => {});
     return this.#sent;

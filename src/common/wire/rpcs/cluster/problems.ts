@@ -130,7 +130,7 @@ export interface ReportKeyRulesAnswer {
   readonly header: Header;
   readonly isLeader: boolean;
   /** The owners that the caller should try, and tell of with `reportLinks`. */
-  readonly suspects: readonly Suspect[];
+  readonly suspects?: readonly Suspect[] | undefined;
 }
 
 /** Tells where the caller finds the key in HTTP requests. Older servers answer INVALID. */
@@ -152,7 +152,7 @@ export const reportKeyRules: Rpc<"directory", ReportKeyRulesRequest, ReportKeyRu
       rules: keyRules,
       isWithdrawn: flag,
     }),
-    answer: message({ header, isLeader: bool, suspects }),
+    answer: message({ header, isLeader: bool, suspects: optional(suspects) }),
   },
 );
 
