@@ -31,7 +31,11 @@ export function checkMoves({ world }: Scene, counted: Set<string>): void {
   for (const { moves, untrusted } of world.map.shards.values()) {
     for (const move of [...moves.finished.values(), ...moves.unfinished()]) {
       // The range goes back to its source then, which would hide a release that came too early.
-      const mark = move.reason.endsWith("went back") ? untrusted.get(move.rangeId) : undefined;
+      // It is judged once: a later mark of the same node is about a later grant.
+      const back = `${move.rangeId} ${move.moveId} went back`;
+      const isNew = move.reason.endsWith("went back") && !counted.has(back);
+      if (isNew) counted.add(back);
+      const mark = isNew ? untrusted.get(move.rangeId) : undefined;
       if (mark?.nodeId === move.toNodeId && mark.epoch > move.epoch)
         must(false, WRITES_KEPT, `${describeMove(move)} was cut over to an incomplete copy`);
       const isOfTools = isToolNode(move.senderId);
