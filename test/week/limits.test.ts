@@ -8,6 +8,7 @@ import { shortAscii, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { MOVES_VERSION } from "../../src/common/base/cluster-version.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { FailedMoves } from "../../src/directory/balancer/observe/failed-moves.ts";
 import { Trend } from "../../src/directory/balancer/observe/load/trend.ts";
 import { Observations } from "../../src/directory/balancer/observe/observations.ts";
 import { rememberShard } from "../../src/directory/machine/root/shards.ts";
@@ -22,6 +23,7 @@ import {
   StatusPool,
 } from "../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { RouteMemo } from "../../src/directory/server/calls/records.ts";
+import { CallerSecret } from "../../src/library/client/calls/caller-secret.ts";
 import { ShardMapCache } from "../../src/library/client/shards/map-cache.ts";
 import { UnknownEpochs } from "../../src/library/fence/guard/unknown-epochs.ts";
 import { HoldTable } from "../../src/library/fence/leases/hold-table.ts";
@@ -78,6 +80,17 @@ const LIMITS: Record<Holder, Limit> = {
       const { state } = new ShardHarness().machine;
       for (const moveId of upTo(count)) finish(state, { moveId } as never, "done", "");
       return state.moves.finished.size;
+    },
+  },
+  "FailedMoves.#counted": {
+    most: 256,
+    fill(count) {
+      const [failed, { state }] = [new FailedMoves(), new ShardHarness().machine];
+      for (const moveId of upTo(count)) {
+        finish(state, { moveId } as never, "done", "");
+        failed.observe({ moves: state.moves, revision: moveId, timeMs: 0 } as never);
+      }
+      return sizeOf(failed, "#counted");
     },
   },
   "StatusPool.#recent": {
@@ -196,6 +209,19 @@ const LIMITS: Record<Holder, Limit> = {
       const granted = upTo(count).map((at) => ({ keyspace: `k${at}`, epoch: 1 as Epoch }));
       expect((await kinds.read(granted, new AbortController().signal)).size).toBe(count);
       return await sizeOf(kinds, "#kinds");
+    },
+  },
+  "CallerSecret.#byKeyspace": {
+    most: 10_000,
+    async fill(count) {
+      const answer = { header: { revision: 1 }, secret: "s" };
+      const directory = { getCallerSecret: () => Promise.resolve(answer) };
+      const clock = new VirtualClock();
+      const secret = CallerSecret.of({ client: { directory }, clock, timers: clock } as never);
+      secret.refresh(1, 0);
+      await secret.whenAsked();
+      for (const at of upTo(count)) secret.ofKeyspace(`k${at}`);
+      return await sizeOf(secret, "#byKeyspace");
     },
   },
   "NodeLineage.#record.layouts": {

@@ -22,7 +22,7 @@ export class FailedMoves {
   readonly byRange: Setbacks<AbortedMoves> = new Setbacks("move");
   /** Balancing picks another range after each failure, so only the target's row would grow. */
   readonly byTarget: Setbacks<MoveRecord> = new Setbacks("move");
-  readonly #counted = new WeakSet<MoveRecord>();
+  #counted = new Set<MoveRecord>();
   #revision = -1;
   /** By move id: when it was first seen to have stopped its range for the change of owner. */
   #stoppedAtMs = new Map<number, number>();
@@ -37,9 +37,9 @@ export class FailedMoves {
   observe({ moves, revision, timeMs }: ShardState): void {
     if (revision === this.#revision) return;
     this.#revision = revision;
-    for (const move of moves.finished.values()) {
-      if (this.#counted.has(move)) continue;
-      this.#counted.add(move);
+    const ended = [...moves.finished.values()].filter((move) => !this.#counted.has(move));
+    if (ended.length > 0) this.#counted = new Set(moves.finished.values());
+    for (const move of ended) {
       const costMs = move.untilMs - (this.#stoppedAtMs.get(move.moveId) ?? move.untilMs);
       this.#countForRange(move, costMs);
       this.#countForTarget(move, costMs);
