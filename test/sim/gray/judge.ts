@@ -121,7 +121,8 @@ export function judgeVerdict(
   { serverId, severity }: { readonly serverId: number; readonly severity: number },
 ): void {
   const listed = problems.map(({ kind, subject }) => `${kind} ${subject}`).join(", ");
-  const blamed = problems.filter(({ kind }) => BLAMES.has(kind)).map(({ subject }) => subject);
+  const blames = problems.filter(({ kind }) => BLAMES.has(kind));
+  const blamed = [...new Set(blames.map(({ subject }) => subject))];
   const isAtServer = at === "leader" || at === "follower" || killsLeader === true;
   // A single bad link names both of its ends, and loss may show on only one link at a time.
   const isOneLink = name.endsWith("-loss") && blamed.length === 2 && blamed.includes(`${serverId}`);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { there } from "../../there.ts";
 import { Fault } from "../gray/waits/fault.ts";
-import { anyKey, edge, hotKey, type Load } from "./loads.ts";
+import { anyKey, edge, hotKey, type Load, LOADS } from "./loads.ts";
 import { CALLERS, KEYS, KEYSPACE, Stage } from "./stage.ts";
 import { MINUTE_MS, ON_ABORT, slowLoad } from "./troubles.ts";
 
@@ -129,6 +129,27 @@ test("a range that overloads whichever node has it moves ever more rarely", SLOW
   );
 });
 
+test("a node that can receive nothing is tried, and the others stay at rest", SLOW, async () => {
+  const stage = await stageOf("abc", "load", true);
+  const prng = Prng.fromSeed(1);
+  const load = LOADS.even(stage, prng);
+  await pass(stage, 5, load);
+  let isCut = true;
+  stage.transfers.intercept = ({ deliver, to }) =>
+    to === "x" && isCut ? new Promise(() => {}) : deliver();
+  await stage.start("x", true);
+  await pass(stage, 5, load);
+  const { rangeCount, stepCount } = stage;
+  await pass(stage, 10, load);
+  expect(stage.rangeCount).toBe(rangeCount);
+  expect(stage.stepCount - stepCount).toBeLessThan(6);
+  expect(await problemsOf(stage)).toMatch(/^degraded\n.*copies to x keep failing/);
+  isCut = false;
+  await pass(stage, 14, load);
+  const keys = Array.from({ length: 400 }, () => anyKey(prng));
+  expect(keys.filter((key) => stage.ownerOf(key) === "x").length).toBeGreaterThan(60);
+});
+
 describe("a slow load", () => {
   async function triesOf(ids: string, minutes: number, onAbort: (typeof ON_ABORT)[number]) {
     const stage = await stageOf(ids, "count");
@@ -156,6 +177,21 @@ describe("a slow load", () => {
     expect(said.filter((one) => one.includes(why)).map((one) => one.split(/\s/)[0])).toEqual(
       expect.arrayContaining(["degraded", expect.stringMatching(/^[a-d]$/)]),
     );
+  });
+
+  test("stays listed while the range passes to its next owner", SLOW, async () => {
+    const stage = await stageOf("abc", "load");
+    stage.listener = slowLoad(stage, 12 * MINUTE_MS, "resolves");
+    await stage.drain(stage.ownerOf("n"));
+    await stage.cluster.clock.advance(MINUTE_MS);
+    const [verdicts, owners] = [new Set<string>(), new Set<string>()];
+    for (let round = 0; round < 72; round++) {
+      void stage.ask();
+      await stage.cluster.clock.advance(5_000);
+      verdicts.add((await stage.verdict()).verdict);
+      owners.add(stage.ownerOf("n"));
+    }
+    expect([[...verdicts], owners.size]).toEqual([["degraded"], 2]);
   });
 
   test.for(ON_ABORT)("ends with two nodes, if an abort %s it", SLOW, async (onAbort) => {

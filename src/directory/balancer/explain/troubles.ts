@@ -3,6 +3,7 @@
  */
 
 import { keyspaceProfile } from "../../machine/root/state.ts";
+import { READINESS_TUNING as TUNING } from "../observe/readiness/fitness.ts";
 import type { ViewSource } from "../view/read-cluster.ts";
 
 export interface NodeTrouble {
@@ -28,10 +29,12 @@ export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): Nod
       const wait = orders?.wait ?? condition.wait;
       const ranges = Math.max(failing.size + unnamedCount, wait?.count ?? 0);
       const known = sickness?.why === "" ? undefined : sickness;
+      // Requests may go on failing, and the next owner's wait is not named at once.
+      const listedMs = Math.max(known?.trialAtMs ?? 0, condition.gaveUpAtMs + TUNING.namedMs);
       const awaitsTrial =
         known !== undefined &&
         keyspaceProfile(root, keyspaceId).policy.placement === "auto" &&
-        (known.trial !== undefined || nowMs < known.trialAtMs + OVERDUE_MS);
+        (known.trial !== undefined || nowMs < listedMs + OVERDUE_MS);
       if (keyspace === undefined || (ranges === 0 && !awaitsTrial && !fault)) return [];
       const [first] = failing.values();
       const { sinceMs = nowMs, why = "it has too many unready ranges to name" } =

@@ -33,6 +33,12 @@ export class FailedMoves {
     return setback && spansEqual(setback.facts.move, record) ? setback : undefined;
   }
 
+  /** Whether the latest move to the node's present process was aborted. */
+  failAt({ sessions }: ShardState, nodeId: string): boolean {
+    const moveId = this.byTarget.of(nodeId)?.facts.moveId ?? -1;
+    return moveId > (sessions.get(nodeId)?.openedRevision ?? Infinity);
+  }
+
   /** Must precede every plan, which would otherwise repeat a move that has just been aborted. */
   observe({ moves, revision, timeMs }: ShardState): void {
     if (revision === this.#revision) return;

@@ -62,6 +62,18 @@ export class MoveSearch {
     }
   }
 
+  /** A closed node makes no other seem overloaded. One move at a time shows when it works again. */
+  tryClosed(): void {
+    if (this.steps.length + this.#picture.movesUnderWay > 0) return;
+    const closed = this.#takers.filter(({ given }) => given.isClosed === true);
+    for (const from of closed.length > 0 ? this.#nodes.slice(-TUNING.targetsMax).reverse() : []) {
+      const ceiling = this.#scales.lastingLevel(from) - TUNING.trialGap;
+      const targets = closed.filter(({ level }) => level < ceiling);
+      const best = this.#bestMove(from, "now", targets);
+      if (best?.to.given.isClosed === true) return this.#move(from, best, []);
+    }
+  }
+
   /** Whether a move would help, but for the budget, a residence time or an unsteady target. */
   mustWait(node: Weighed): boolean {
     return this.#bestMove(node, "later") !== undefined;
@@ -112,9 +124,12 @@ export class MoveSearch {
     for (const list of withTo) list.splice(countBelow(list, to), 0, to);
   }
 
-  #bestMove(from: Weighed, when: "now" | "later"): Candidate | undefined {
+  #bestMove(
+    from: Weighed,
+    when: "now" | "later",
+    targets: readonly Weighed[] = when === "now" ? this.#takers : this.#nodes,
+  ): Candidate | undefined {
     const [scales, { effort }] = [this.#scales, this.#picture];
-    const targets = when === "now" ? this.#takers : this.#nodes;
     const gainMin = Math.min(TUNING.gainMin, TUNING.gainsMin / from.given.rangeCount);
     const [huge, isCrowded] = [[...this.rangesAbove(from, 1)], scales.isCrowded(from)];
     let best: Candidate | undefined;

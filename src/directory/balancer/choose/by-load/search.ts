@@ -31,6 +31,7 @@ export function planByLoad(picture: LoadPicture): LoadPlan {
   const inTurn = overloaded.filter(({ nodeId }) => !earlier?.searchedIds.has(nodeId));
   const moves = new MoveSearch(picture, scales);
   moves.shed(inTurn);
+  moves.tryClosed();
   let isCutShort = effort.spent >= TUNING.effortMax;
   const effortMax = effort.spent + TUNING.effortMax;
   const search = new Reshaping(picture, scales, moves);

@@ -44,6 +44,8 @@ export class Condition {
   deafSinceMs: number | undefined;
   /** The grants and hand-overs that the log shows it to have left open. */
   orders: OpenOrders | undefined;
+  /** When a range for which it had taken too long last went to another node. */
+  gaveUpAtMs: number = -Infinity;
   readonly #pace = new Pace();
   /** By range id: failures that have just ended. One that returns goes on where it stopped. */
   readonly #paused = new Map<string, { readonly forMs: number; readonly atMs: number }>();
@@ -241,6 +243,7 @@ export class Condition {
   /** A failing range has gone to another node. */
   noteTaken(rangeId: string, nowMs: number): void {
     const wasFailure = this.failing.get(rangeId)?.isSlow === false;
+    if (this.failing.get(rangeId)?.overdue !== undefined) this.gaveUpAtMs = nowMs;
     this.failing.delete(rangeId);
     if (!wasFailure || this.#failures().length > 0) return;
     this.#planTrial(nowMs - (this.sickness?.trial?.startMs ?? nowMs), nowMs);

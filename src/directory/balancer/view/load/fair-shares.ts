@@ -1,8 +1,9 @@
 /**
  * Each node's fair share of one resource, as one keyspace sees it (decision 0124). Shares follow
- * the capacities, with two exceptions. A share stays within the node's stated limit while other
- * nodes can take the difference. And a node that other keyspaces overload by themselves is left
- * out of the average, or its load would hide the differences among all the other nodes.
+ * the capacities, with three exceptions. A share stays within the node's stated limit while other
+ * nodes can take the difference. A node that other keyspaces overload by themselves is left out of
+ * the average, or its load would hide the differences among all the other nodes. So is a light node
+ * to which moves fail, or all the others would seem overloaded for as long as that lasts.
  */
 
 import { LOAD_TUNING, type LoadedNode } from "./picture.ts";
@@ -13,6 +14,8 @@ export interface Claim {
   readonly limit: number;
   /** What other keyspaces use on the node. */
   readonly others: number;
+  /** What the node uses, if it can be given no more. */
+  readonly closedAt?: number | undefined;
 }
 
 /** Each pass can only lower or raise the share of all remaining nodes alike, so few are needed. */
@@ -35,6 +38,7 @@ export function fairShares(claims: readonly Claim[], total: number, noise: numbe
     for (const claim of claims) {
       const share = shareOf(claim);
       if (claim.others > startAbove * share) left -= claim.others;
+      else if (claim.closedAt !== undefined && claim.closedAt < share) left -= claim.closedAt;
       else if (share < perCapacity * claim.capacity) left -= share;
       else sharing += claim.capacity;
     }

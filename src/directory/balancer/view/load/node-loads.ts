@@ -56,12 +56,21 @@ export class NodeLoads {
       const ownerId = slot?.status.owner?.nodeId;
       if (!slot || !ownerId || ownerId === toId || seen.has(slot)) continue;
       const [changes, load] = [this.changesOf(slot.keyspaceId), this.ofRange(slot)];
-      this.shift(slot.keyspaceId, ownerId, load, -1);
-      this.shift(slot.keyspaceId, toId, load, 1);
+      if (!this.#isTrial(slot, toId)) {
+        this.shift(slot.keyspaceId, ownerId, load, -1);
+        this.shift(slot.keyspaceId, toId, load, 1);
+      }
       changes.movesUnderWay++;
       if (isCopy) changes.bytesUnderWay += load[STORED_BYTES] ?? 0;
       if (seen.add(slot).size === UNDER_WAY_MAX) break;
     }
+  }
+
+  /** It will probably fail too, and then other moves must not have filled the range's place. */
+  #isTrial({ record }: RangeSlot, toId: string): boolean {
+    const { observations, shard } = this.#source;
+    if (!observations.failedMoves.failAt(shard, toId)) return false;
+    return shard.moves.active.get(record.rangeId)?.cause === "balance";
   }
 
   *#underWay(): Generator<readonly [RangeSlot | undefined, toId: string, isCopy: boolean]> {

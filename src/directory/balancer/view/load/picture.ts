@@ -80,6 +80,8 @@ export interface LoadedNode {
   readonly isHome?: boolean;
   /** How many ranges it may be given now. Default: any number. */
   readonly room?: number;
+  /** Moves to it fail or lack room, and it has no replica that could take over. */
+  readonly isClosed?: boolean;
   /** This counts the moves under way as done. undefined: the node's load is not known. */
   readonly load: Sums | undefined;
   /** Its load in the shard's other keyspaces. Default: none. */
@@ -175,6 +177,8 @@ export const LOAD_TUNING = {
   /** The hysteresis band: a node sheds load once it is above the first, down to the second. */
   startAbove: 1.12,
   stopBelow: 1.05,
+  /** A closed node is tried with one range if it has so much less than the busiest node. */
+  trialGap: 0.25,
   /** A move must lower the higher of its two nodes by so much. */
   gainMin: 0.002,
   /** On a node with many ranges, this much divided by their number is enough. */

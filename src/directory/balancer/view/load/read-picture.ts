@@ -15,6 +15,7 @@ import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { heirsOf, mayReceive } from "../rules/copy-targets.ts";
 import { balanceWaitMs, targetWaitMs } from "../rules/move-waits.ts";
+import { hasRoomForAny } from "../rules/room.ts";
 import type { CopiedRange } from "../copies.ts";
 import { copiesView, type LiveCopiesView } from "../read-copies.ts";
 import { type KeyFacts, LOAD_WINDOW_MS, type Vector, ZERO } from "../../observe/load/loads.ts";
@@ -22,7 +23,7 @@ import type { RangeWindow } from "../../observe/load/range-window.ts";
 import type { LoadWindows } from "../../observe/load/windows.ts";
 import { fitnessOf, suitsBalance, takesShare } from "../rules/ready-nodes.ts";
 import { eligibleNodes, mayTakeForBalance } from "../rules/eligibility.ts";
-import type { ClusterView, KeyspaceView } from "../cluster.ts";
+import type { ClusterView, KeyspaceView, NodeView } from "../cluster.ts";
 import { TUNING } from "../../tuning.ts";
 import type { ViewSource } from "../read-cluster.ts";
 import { type NodeLoads, STORED_BYTES } from "./node-loads.ts";
@@ -81,9 +82,14 @@ export class PictureReader {
       const isKnown = isEmpty || this.#loads.sumsOf(keyspaceId, nodeId) !== undefined;
       const isSteady = (able[at]?.upMs ?? 0) >= TUNING.settleMs;
       const seemsNew = !isSteady && this.#source.root.nodes.get(nodeId)?.predecessor === 0;
+      const isClosed = this.#isClosed(able[at]);
       return Object.assign(weights, {
-        room: fitnessOf(view, weights).room,
+        room: Math.min(
+          fitnessOf(view, weights).room,
+          isClosed ? this.#trialRoom(nodeId) : Infinity,
+        ),
         isSteady,
+        isClosed,
         joinedRevision: seemsNew ? sessions.get(nodeId)?.openedRevision : undefined,
         isHome: homeIds.has(nodeId),
         rangeCount: view.counts.get(nodeId) ?? 0,
@@ -106,6 +112,20 @@ export class PictureReader {
       noise: loads.noise(keyspaceId, nodes),
       splitBytes: balancingOf(this.#source.root, keyspaceId).splitBytes,
     };
+  }
+
+  #isClosed(node: NodeView | undefined): boolean {
+    const copies = this.#copies;
+    if (copies === undefined || node === undefined) return false;
+    const { observations, shard } = this.#source;
+    if (!observations.failedMoves.failAt(shard, node.nodeId) && hasRoomForAny(node)) return false;
+    const [replica] = copies.keyspaces[0]?.replicatedOn(node.nodeId) ?? [];
+    return replica === undefined;
+  }
+
+  /** A closed node gets one range at a time. */
+  #trialRoom(nodeId: string): number {
+    return this.#copies?.active.some(({ toNodeId }) => toNodeId === nodeId) === true ? 0 : 1;
   }
 
   *#hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Generator<LoadedRange> {

@@ -77,9 +77,11 @@ export class Scales {
   }
 
   #share(part: keyof Sums, at: number, total: number, noise: number): void {
-    const claims = this.nodes.map(({ capacity, given }) => {
+    const claims = this.nodes.map((node) => {
+      const { capacity, given } = node;
       const limit = (at === 0 && given.requestsMax) || Infinity;
-      return { capacity, limit, others: given.others?.[part][at] ?? 0 };
+      const closedAt = given.isClosed === true ? node[part][at] : undefined;
+      return { capacity, limit, others: given.others?.[part][at] ?? 0, closedAt };
     });
     const shares = fairShares(claims, total, noise);
     for (const [index, node] of this.nodes.entries()) node.fair[part][at] = shares[index] ?? 0;
