@@ -18,6 +18,13 @@ test.for(Object.keys(TROUBLES).map((name, at) => [name, 36 + at] as const))(
   },
 );
 
+test.for([
+  ["a range is only halved for the trial of a node that keeps failing", 20],
+  ["a load that was given up stays listed although its node passes a trial", 28],
+] as const)("%s", SLOW, async ([, seed]) => {
+  await expect(runPlannerSeed(seed)).resolves.toHaveProperty("hash");
+});
+
 describe("the checker accuses a run", () => {
   test("in which a range is split every minute", SLOW, async () => {
     const plant = async (stage: Stage) => {

@@ -19,26 +19,27 @@ export interface NodeTrouble {
 
 /** A node that has its share gets no trial, and is no longer listed once one is so long overdue. */
 const OVERDUE_MS = 10_000;
+/** Requests for a range that was given up may go on failing, until its next owner is listed. */
+const GIVEN_UP_MS = TUNING.namedMs + OVERDUE_MS;
 
 /** Only the shard's leader knows of any. */
 export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): NodeTrouble[] {
   return [...(readiness?.processes ?? [])].flatMap(([nodeId, { conditions, fault }]) =>
     [...conditions].flatMap(([keyspaceId, condition]) => {
-      const { failing, orders, sickness, unnamedCount } = condition;
+      const { failing, givenUp, orders, sickness, unnamedCount } = condition;
       const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;
       const wait = orders?.wait ?? condition.wait;
       const ranges = Math.max(failing.size + unnamedCount, wait?.count ?? 0);
       const known = sickness?.why === "" ? undefined : sickness;
-      // Requests may go on failing, and the next owner's wait is not named at once.
-      const listedMs = Math.max(known?.trialAtMs ?? 0, condition.gaveUpAtMs + TUNING.namedMs);
       const awaitsTrial =
         known !== undefined &&
         keyspaceProfile(root, keyspaceId).policy.placement === "auto" &&
-        (known.trial !== undefined || nowMs < listedMs + OVERDUE_MS);
-      if (keyspace === undefined || (ranges === 0 && !awaitsTrial && !fault)) return [];
+        (known.trial !== undefined || nowMs < known.trialAtMs + OVERDUE_MS);
+      const lately = nowMs < (givenUp?.sinceMs ?? -Infinity) + GIVEN_UP_MS ? givenUp : undefined;
+      if (keyspace === undefined || (ranges === 0 && !awaitsTrial && !fault && !lately)) return [];
       const [first] = failing.values();
       const { sinceMs = nowMs, why = "it has too many unready ranges to name" } =
-        fault ?? wait ?? known ?? first ?? {};
+        fault ?? wait ?? known ?? first ?? lately ?? {};
       return [{ nodeId, keyspace, ranges, why, sinceMs: Math.round(nowMs - sinceMs) }];
     }),
   );

@@ -83,6 +83,7 @@ class Reshaping {
   readonly #scales: Scales;
   readonly #moves: MoveSearch;
   readonly #plannedIds: Set<string>;
+  #isForTrial: boolean | undefined;
 
   constructor(picture: LoadPicture, scales: Scales, moves: MoveSearch) {
     this.#picture = picture;
@@ -97,6 +98,8 @@ class Reshaping {
     for (const { rangeId, unhelpfulMoves: steps } of large)
       if (steps !== undefined) this.findings.push({ kind: "keepsMoving", rangeId, steps });
     let least = this.#moves.mustWait(node) ? TUNING.splitAtOnceAbove : TUNING.splitAbove;
+    // One part is enough for a trial, and more would be in vain if that fails.
+    const partSize = (this.#isForTrial ??= this.#areLightOnTrial()) ? Infinity : TUNING.partSize;
     for (const range of large) {
       // A range that is large only for a small node can move to another as it is.
       const usual = this.#scales.part(range.load?.mean ?? []) * this.#scales.nodes.length;
@@ -105,8 +108,13 @@ class Reshaping {
       const { rangeId } = range;
       const kind = unsplittable(range);
       if (kind !== undefined) this.findings.push({ kind, rangeId });
-      else if (this.#split(range, "load", size / TUNING.partSize)) least = TUNING.splitAtOnceAbove;
+      else if (this.#split(range, "load", size / partSize)) least = TUNING.splitAtOnceAbove;
     }
+  }
+
+  #areLightOnTrial(): boolean {
+    const light = this.#scales.nodes.filter(({ level }) => level < 1);
+    return light.length > 0 && light.every(({ given }) => given.isOnTrial === true);
   }
 
   splitBySize(): void {

@@ -44,8 +44,8 @@ export class Condition {
   deafSinceMs: number | undefined;
   /** The grants and hand-overs that the log shows it to have left open. */
   orders: OpenOrders | undefined;
-  /** When a range for which it had taken too long last went to another node. */
-  gaveUpAtMs: number = -Infinity;
+  /** The last range for which it had taken too long, as of when that went to another node. */
+  givenUp: { readonly sinceMs: number; readonly why: string } | undefined;
   readonly #pace = new Pace();
   /** By range id: failures that have just ended. One that returns goes on where it stopped. */
   readonly #paused = new Map<string, { readonly forMs: number; readonly atMs: number }>();
@@ -242,8 +242,9 @@ export class Condition {
 
   /** A failing range has gone to another node. */
   noteTaken(rangeId: string, nowMs: number): void {
-    const wasFailure = this.failing.get(rangeId)?.isSlow === false;
-    if (this.failing.get(rangeId)?.overdue !== undefined) this.gaveUpAtMs = nowMs;
+    const taken = this.failing.get(rangeId);
+    const wasFailure = taken?.isSlow === false;
+    if (taken?.overdue !== undefined) this.givenUp = { sinceMs: nowMs, why: taken.why };
     this.failing.delete(rangeId);
     if (!wasFailure || this.#failures().length > 0) return;
     this.#planTrial(nowMs - (this.sickness?.trial?.startMs ?? nowMs), nowMs);

@@ -80,6 +80,8 @@ export interface LoadedNode {
   readonly isHome?: boolean;
   /** How many ranges it may be given now. Default: any number. */
   readonly room?: number;
+  /** It was sick, and has yet to show with one range that it works. */
+  readonly isOnTrial?: boolean;
   /** Moves to it fail or lack room, and it has no replica that could take over. */
   readonly isClosed?: boolean;
   /** This counts the moves under way as done. undefined: the node's load is not known. */

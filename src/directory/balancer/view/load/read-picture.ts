@@ -83,13 +83,12 @@ export class PictureReader {
       const isSteady = (able[at]?.upMs ?? 0) >= TUNING.settleMs;
       const seemsNew = !isSteady && this.#source.root.nodes.get(nodeId)?.predecessor === 0;
       const isClosed = this.#isClosed(able[at]);
+      const { room, state } = fitnessOf(view, weights);
       return Object.assign(weights, {
-        room: Math.min(
-          fitnessOf(view, weights).room,
-          isClosed ? this.#trialRoom(nodeId) : Infinity,
-        ),
+        room: Math.min(room, isClosed ? this.#trialRoom(nodeId) : Infinity),
         isSteady,
         isClosed,
+        isOnTrial: state === "onTrial",
         joinedRevision: seemsNew ? sessions.get(nodeId)?.openedRevision : undefined,
         isHome: homeIds.has(nodeId),
         rangeCount: view.counts.get(nodeId) ?? 0,
