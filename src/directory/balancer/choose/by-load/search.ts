@@ -99,7 +99,8 @@ class Reshaping {
       if (steps !== undefined) this.findings.push({ kind: "keepsMoving", rangeId, steps });
     let least = this.#moves.mustWait(node) ? TUNING.splitAtOnceAbove : TUNING.splitAbove;
     // One part is enough for a trial, and more would be in vain if that fails.
-    const partSize = (this.#isForTrial ??= this.#areLightOnTrial()) ? Infinity : TUNING.partSize;
+    this.#isForTrial ??= this.#areLightOnTrial();
+    const partSize = this.#isForTrial ? Infinity : TUNING.partSize;
     for (const range of large) {
       // A range that is large only for a small node can move to another as it is.
       const usual = this.#scales.part(range.load?.mean ?? []) * this.#scales.nodes.length;
