@@ -194,6 +194,27 @@ describe("a slow load", () => {
     expect([[...verdicts], owners.size]).toEqual([["degraded"], 2]);
   });
 
+  test("is not repeated at once for the sake of balance", SLOW, async () => {
+    const stage = await stageOf("ab", "load");
+    stage.listener = slowLoad(stage, 3 * MINUTE_MS, "resolves");
+    const fromId = stage.ownerOf("n");
+    await stage.drain(fromId);
+    await stage.cluster.until(() => stage.ownerOf("n") !== fromId);
+    const { epoch } = stage.rangeOf("n");
+    // Three ranges overload their node, and n is the one whose move would help most.
+    const load: Load = () => {
+      for (let at = 0; at < 50; at++) stage.admit(at < 25 ? "n" : at < 40 ? "q" : "t");
+    };
+    for (let round = 0; round < 30; round++) {
+      void stage.ask();
+      await pass(stage, 1 / 6, load);
+    }
+    await stage.start("c", false);
+    await pass(stage, 5, load);
+    expect(stage.rangeOf("n").epoch).toBe(epoch);
+    expect([stage.ownerOf("q"), stage.ownerOf("t")]).toEqual(["c", "c"]);
+  });
+
   test.for(ON_ABORT)("ends with two nodes, if an abort %s it", SLOW, async (onAbort) => {
     const { tookMinutes, tryCount } = await triesOf("ab", 25, onAbort);
     expect(tookMinutes).toBeLessThan(80);

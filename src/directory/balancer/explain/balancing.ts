@@ -56,6 +56,9 @@ const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
   keepsMoving:
     "it has overloaded each node that it was moved to; give the nodes capacities that match " +
     "their speed, or add a larger one",
+  slowToLoad:
+    "requests had to wait for its last load, so it is not moved for 15 times as long as that " +
+    "took; load it faster, or before its hand-over in an `incoming` listener",
   noSplitKey:
     "it should be split, but its owner names no key in it; let a node on Heartbeat state " +
     "middle_key in its activity, or split the range by hand",

@@ -185,7 +185,7 @@ export class MoveSearch {
     const fits = this.#bytes === 0 || this.#bytes + range.copyBytes <= TUNING.bytesMax;
     const isAffordable = fits || range.copyBytes === 0;
     const mustStay = range.residentMs < TUNING.residenceMs || range.unhelpfulMoves !== undefined;
-    return isAffordable && !range.isBusy && !mustStay;
+    return isAffordable && !range.isBusy && !mustStay && range.isSlowToLoad !== true;
   }
 }
 

@@ -95,8 +95,10 @@ class Reshaping {
   splitByLoad(node: Weighed): void {
     const large = [...this.#moves.rangesAbove(node, TUNING.splitAbove)];
     if (large.length === 0) return;
-    for (const { rangeId, unhelpfulMoves: steps } of large)
+    for (const { isSlowToLoad, rangeId, unhelpfulMoves: steps } of large) {
       if (steps !== undefined) this.findings.push({ kind: "keepsMoving", rangeId, steps });
+      if (isSlowToLoad === true) this.findings.push({ kind: "slowToLoad", rangeId });
+    }
     let least = this.#moves.mustWait(node) ? TUNING.splitAtOnceAbove : TUNING.splitAbove;
     // One part is enough for a trial, and more would be in vain if that fails.
     this.#isForTrial ??= this.#areLightOnTrial();

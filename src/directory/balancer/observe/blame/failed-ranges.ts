@@ -4,7 +4,9 @@
  */
 
 import type { Epoch } from "../../../../common/base/brands.ts";
+import { waitAfter } from "../../../../common/base/time/step-waits.ts";
 import { READINESS_TUNING as TUNING, type Unready } from "../readiness/fitness.ts";
+import { Setbacks } from "../setbacks.ts";
 
 /** When there are more, the oldest are forgotten early. */
 const RANGES_MAX = 10_000;
@@ -28,6 +30,8 @@ interface Tenure {
 }
 
 export class FailedRanges {
+  /** By range id: the last load for which requests had to wait long. A move would repeat it. */
+  readonly slowLoads: Setbacks<undefined> = new Setbacks("loadMove");
   /** By range id, oldest first. */
   readonly #histories = new Map<string, History>();
   /** By range id, oldest first: the owners in a row at which it was overdue, and the next one. */
@@ -51,6 +55,13 @@ export class FailedRanges {
     if (this.#overdue.size > RANGES_MAX) this.#overdue.delete(oldestId);
   }
 
+  /** The load is still running. Its whole cost counts at once, as for the oldest of rows. */
+  noteSlowLoad(rangeId: string, costMs: number, atMs: number): void {
+    const row = { count: 1, costMs, ageMs: Infinity };
+    const untilMs = atMs + waitAfter("loadMove", row);
+    this.slowLoads.set(rangeId, { ...row, atMs, untilMs, facts: undefined });
+  }
+
   /** Each of these doubles the time that the present owner gets, however long ago it was. */
   overdueCount({ epoch, rangeId }: Omit<Tenure, "sinceMs">): number {
     const tries = this.#overdue.get(rangeId);
@@ -58,6 +69,7 @@ export class FailedRanges {
   }
 
   prune(nowMs: number): void {
+    this.slowLoads.prune(nowMs);
     for (const [rangeId, { atMs }] of this.#histories) {
       if (nowMs - atMs < TUNING.memoryMs && this.#histories.size <= RANGES_MAX) return;
       this.#histories.delete(rangeId);

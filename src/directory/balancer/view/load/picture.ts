@@ -50,6 +50,8 @@ export interface LoadedRange {
   readonly replicaIds?: readonly string[] | undefined;
   /** Set while it must stay with its owner for longer than usual, because it has kept moving. */
   readonly unhelpfulMoves?: Unhelpful | undefined;
+  /** It stays for now, because requests had to wait long for its last load. */
+  readonly isSlowToLoad?: boolean;
   /** The planner's last split for this reason of which the range is a part. */
   lastSplit?(reason: SplitReason): LastSplit | undefined;
   /** The rules that depend on the range: zones, and where its data is. */
@@ -150,6 +152,7 @@ export interface Finding {
     | "stillHot"
     | "stillLarge"
     | "keepsMoving"
+    | "slowToLoad"
     | "noSplitKey";
   readonly rangeId: string;
   readonly steps?: Unhelpful | undefined;

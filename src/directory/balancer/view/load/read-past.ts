@@ -8,14 +8,15 @@ import { STORED_BYTES } from "./node-loads.ts";
 import type { LoadedRange } from "./picture.ts";
 
 export function pastOf(
-  { nowMs, shard }: ViewSource,
+  { nowMs, observations, shard }: ViewSource,
   loads: LoadWindows,
   rangeId: string,
-): Pick<LoadedRange, "lastSplit" | "unhelpfulMoves"> {
+): Pick<LoadedRange, "isSlowToLoad" | "lastSplit" | "unhelpfulMoves"> {
   const past = loads.pastSteps;
   const { count = 0, untilMs = nowMs } = past.moveOf(rangeId) ?? {};
   const waitMs = untilMs - nowMs;
   return {
+    isSlowToLoad: nowMs < (observations.blame.failures.slowLoads.of(rangeId)?.untilMs ?? nowMs),
     // The last move has yet to show whether it helps.
     unhelpfulMoves: count > 1 && waitMs > 0 ? { count: count - 1, waitMs } : undefined,
     lastSplit(reason) {

@@ -8,12 +8,14 @@ import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 import { divided } from "../../../verdict/range-cause.ts";
 
+const LISTED = new Set(["appendOnly", "noSplitKey", "slowToLoad"]);
+
 export function* loadFindings(source: ViewSource): Generator<Finding> {
   // An older server could not list a problem of this kind.
   if (source.root.version < DURABILITY_VERSION) return;
   for (const keyspace of source.shard.keyspaces.values()) {
     const findings = (source.advisor?.findingsOf(source, keyspace) ?? []).filter(
-      ({ kind, steps }) => kind === "appendOnly" || kind === "noSplitKey" || steps !== undefined,
+      ({ kind, steps }) => LISTED.has(kind) || steps !== undefined,
     );
     const [first] = findings;
     if (first === undefined) continue;
