@@ -21,6 +21,7 @@ test.for(Object.keys(TROUBLES).map((name, at) => [name, 36 + at] as const))(
 test.for([
   ["a range is only halved for the trial of a node that keeps failing", 20],
   ["a load that was given up stays listed although its node passes a trial", 28],
+  ["nodes that differ by one range do not pass it round for ever", 64],
 ] as const)("%s", SLOW, async ([, seed]) => {
   await expect(runPlannerSeed(seed)).resolves.toHaveProperty("hash");
 });

@@ -157,7 +157,9 @@ export class MoveSearch {
         if (to.level > ceiling || looks === TUNING.targetsMax) break;
         if (!range.mayGoTo(to.nodeId)) continue;
         looks++;
-        if (scales.level(to, load) > ceiling) continue;
+        const after = scales.level(to, load);
+        if (after > ceiling || (range.wasMoved === true && after > clearlyBelow(from, size)))
+          continue;
         const cost = 1 + range.copyBytes / TUNING.bytesPerHandOver;
         const worth = scales.gain(range, from, to) / cost;
         if (worth > (best?.worth ?? 0) && !isHopeless(to)) best = { range, to, worth };
@@ -210,6 +212,11 @@ export function unhelpfulSplits(
   const { amount = Infinity, count = 0, waitMs = 0 } = range.lastSplit?.(reason) ?? {};
   const isUnsplit = amountOf(range, reason, scales) >= TUNING.unsplitShare * amount;
   return isUnsplit ? { count, waitMs } : undefined;
+}
+
+/** Nodes that differ by one range would pass the excess round for ever, on noise alone. */
+function clearlyBelow({ level }: Weighed, size: number): number {
+  return Math.max(TUNING.stopBelow, level - Math.min(size / 2, TUNING.clearGain));
 }
 
 function byLevel(a: Weighed, b: Weighed): number {

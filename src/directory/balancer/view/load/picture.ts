@@ -50,6 +50,8 @@ export interface LoadedRange {
   readonly replicaIds?: readonly string[] | undefined;
   /** Set while it must stay with its owner for longer than usual, because it has kept moving. */
   readonly unhelpfulMoves?: Unhelpful | undefined;
+  /** The planner has moved it for its load within about an hour. */
+  readonly wasMoved?: boolean;
   /** It stays for now, because requests had to wait long for its last load. */
   readonly isSlowToLoad?: boolean;
   /** The planner's last split for this reason of which the range is a part. */
@@ -186,6 +188,8 @@ export const LOAD_TUNING = {
   trialGap: 0.25,
   /** A move must lower the higher of its two nodes by so much. */
   gainMin: 0.002,
+  /** A range's next move: by so much or half its size, unless the target stays below `stopBelow`. */
+  clearGain: 0.1,
   /** On a node with many ranges, this much divided by their number is enough. */
   gainsMin: 0.1,
   /** Smaller ranges are interchangeable, so the search takes the first that fits. */

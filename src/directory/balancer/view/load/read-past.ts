@@ -11,12 +11,13 @@ export function pastOf(
   { nowMs, observations, shard }: ViewSource,
   loads: LoadWindows,
   rangeId: string,
-): Pick<LoadedRange, "isSlowToLoad" | "lastSplit" | "unhelpfulMoves"> {
+): Pick<LoadedRange, "isSlowToLoad" | "lastSplit" | "unhelpfulMoves" | "wasMoved"> {
   const past = loads.pastSteps;
   const { count = 0, untilMs = nowMs } = past.moveOf(rangeId) ?? {};
   const waitMs = untilMs - nowMs;
   return {
     isSlowToLoad: nowMs < (observations.blame.failures.slowLoads.of(rangeId)?.untilMs ?? nowMs),
+    wasMoved: count > 0,
     // The last move has yet to show whether it helps.
     unhelpfulMoves: count > 1 && waitMs > 0 ? { count: count - 1, waitMs } : undefined,
     lastSplit(reason) {
