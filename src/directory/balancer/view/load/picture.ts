@@ -188,7 +188,7 @@ export const LOAD_TUNING = {
   trialGap: 0.25,
   /** A move must lower the higher of its two nodes by so much. */
   gainMin: 0.002,
-  /** A range's next move: by so much or half its size, unless the target stays below `stopBelow`. */
+  /** A repeated move must gain this or half the range's size, or end within `stopBelow`. */
   clearGain: 0.1,
   /** On a node with many ranges, this much divided by their number is enough. */
   gainsMin: 0.1,
