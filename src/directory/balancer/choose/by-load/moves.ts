@@ -66,7 +66,8 @@ export class MoveSearch {
   tryClosed(): void {
     if (this.steps.length + this.#picture.movesUnderWay > 0) return;
     const closed = this.#takers.filter(({ given }) => given.isClosed === true);
-    for (const from of closed.length > 0 ? this.#nodes.slice(-TUNING.targetsMax).reverse() : []) {
+    if (closed.length === 0) return;
+    for (const from of this.#nodes.slice(-TUNING.targetsMax).reverse()) {
       const ceiling = this.#scales.lastingLevel(from) - TUNING.trialGap;
       const targets = closed.filter(({ level }) => level < ceiling);
       const best = this.#bestMove(from, "now", targets);

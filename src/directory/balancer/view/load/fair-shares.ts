@@ -3,7 +3,7 @@
  * the capacities, with three exceptions. A share stays within the node's stated limit while other
  * nodes can take the difference. A node that other keyspaces overload by themselves is left out of
  * the average, or its load would hide the differences among all the other nodes. So is a light node
- * to which moves fail, or all the others would seem overloaded for as long as that lasts.
+ * that can be sent no data, or all the others would seem overloaded for as long as that lasts.
  */
 
 import { LOAD_TUNING, type LoadedNode } from "./picture.ts";

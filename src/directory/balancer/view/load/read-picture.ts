@@ -118,6 +118,7 @@ export class PictureReader {
     if (copies === undefined || node === undefined) return false;
     const { observations, shard } = this.#source;
     if (!observations.failedMoves.failAt(shard, node.nodeId) && hasRoomForAny(node)) return false;
+    if (this.#view.isReplicated !== true) return true;
     const [replica] = copies.keyspaces[0]?.replicatedOn(node.nodeId) ?? [];
     return replica === undefined;
   }
