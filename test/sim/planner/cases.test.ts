@@ -213,6 +213,14 @@ describe("a slow load", () => {
     await pass(stage, 5, load);
     expect(stage.rangeOf("n").epoch).toBe(epoch);
     expect([stage.ownerOf("q"), stage.ownerOf("t")]).toEqual(["c", "c"]);
+
+    // A quick load at the next owner ends the wait.
+    stage.listener = () => {};
+    await stage.drain(stage.ownerOf("n"));
+    await pass(stage, 3, load);
+    await stage.start("d", false);
+    await pass(stage, 3, load);
+    expect(stage.ownerOf("n")).toBe("d");
   });
 
   test.for(ON_ABORT)("ends with two nodes, if an abort %s it", SLOW, async (onAbort) => {

@@ -30,8 +30,8 @@ interface Tenure {
 }
 
 export class FailedRanges {
-  /** By range id: the last load for which requests had to wait long. A move would repeat it. */
-  readonly slowLoads: Setbacks<undefined> = new Setbacks("loadMove");
+  /** By range id: the epoch for whose load requests had to wait long. A move would repeat it. */
+  readonly slowLoads: Setbacks<Epoch> = new Setbacks("loadMove");
   /** By range id, oldest first. */
   readonly #histories = new Map<string, History>();
   /** By range id, oldest first: the owners in a row at which it was overdue, and the next one. */
@@ -56,10 +56,10 @@ export class FailedRanges {
   }
 
   /** The load is still running. Its whole cost counts at once, as for the oldest of rows. */
-  noteSlowLoad(rangeId: string, costMs: number, atMs: number): void {
+  noteSlowLoad({ epoch, rangeId }: Omit<Tenure, "sinceMs">, costMs: number, atMs: number): void {
     const row = { count: 1, costMs, ageMs: Infinity };
     const untilMs = atMs + waitAfter("loadMove", row);
-    this.slowLoads.set(rangeId, { ...row, atMs, untilMs, facts: undefined });
+    this.slowLoads.set(rangeId, { ...row, atMs, untilMs, facts: epoch });
   }
 
   /** Each of these doubles the time that the present owner gets, however long ago it was. */

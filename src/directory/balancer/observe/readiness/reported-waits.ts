@@ -84,8 +84,8 @@ export class ReportedWaits {
       );
     const unnamedCount = Math.max(0, (counts.waitCount ?? 0) - counts.waits.length);
     const { failures } = source.observations.blame;
-    for (const { forMs, isHandOver, rangeId } of counts.waits)
-      if (!isHandOver && wantedIds.has(rangeId)) failures.noteSlowLoad(rangeId, forMs, nowMs);
+    for (const wait of counts.waits.filter(({ rangeId }) => wantedIds.has(rangeId)))
+      if (!wait.isHandOver) failures.noteSlowLoad(wait, wait.forMs, nowMs);
     const explained = waits.map((wait) => {
       const count = failures.overdueCount(wait);
       return count === 0 ? wait : { ...wait, why: `${wait.why}; ${triesText(count)}` };

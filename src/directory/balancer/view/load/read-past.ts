@@ -15,8 +15,13 @@ export function pastOf(
   const past = loads.pastSteps;
   const { count = 0, untilMs = nowMs } = past.moveOf(rangeId) ?? {};
   const waitMs = untilMs - nowMs;
+  const slow = observations.blame.failures.slowLoads.of(rangeId);
   return {
-    isSlowToLoad: nowMs < (observations.blame.failures.slowLoads.of(rangeId)?.untilMs ?? nowMs),
+    // If a later owner has loaded it quickly, the fault was the earlier one's.
+    isSlowToLoad:
+      slow !== undefined &&
+      nowMs < slow.untilMs &&
+      slow.facts === shard.rangesById.get(rangeId)?.status.epoch,
     wasMoved: count > 0,
     // The last move has yet to show whether it helps.
     unhelpfulMoves: count > 1 && waitMs > 0 ? { count: count - 1, waitMs } : undefined,
