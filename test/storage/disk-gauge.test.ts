@@ -3,10 +3,13 @@ import { mkdirSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test, vi } from "vitest";
 import { type DiskSpace, MIB } from "../../src/common/base/room.ts";
+import { freeBytesOf } from "../../src/common/disk/free-space.ts";
 import { DiskGauge, measureDataDir } from "../../src/directory/storage/disk-gauge.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 import { testFolder } from "../kit/folders.ts";
 import { open } from "../level/stores.ts";
+
+const FUSE = 0x65735546;
 
 test.each([
   [256 * MIB - 1, 256 * MIB],
@@ -27,6 +30,15 @@ test("a server and the ready store state the free space of their file system", a
   // Other processes write to the same disk.
   expect((await store.freeBytes()) / (bavail * bsize)).toBeCloseTo(1, 1);
   expect((await measureDataDir(dir)).freeBytes / (bavail * bsize)).toBeCloseTo(1, 1);
+});
+
+test.each([
+  ["virtiofs", { type: FUSE, bsize: MIB, frsize: 4096 }, 4096_000],
+  ["NFS, on a Node without frsize", { type: 0x6969, bsize: MIB }, 1000 * MIB],
+  ["virtiofs, on a Node without frsize", { type: FUSE, bsize: MIB }, undefined],
+  ["a file system that states zeros", { blocks: 0, bavail: 0, frsize: 4096 }, undefined],
+])("the free bytes of 1,000 blocks on %s", (_name, stated, bytes) => {
+  expect(freeBytesOf({ bavail: 1000, blocks: 2000, ...stated } as never)).toBe(bytes);
 });
 
 test("the gauge has no figure after a failure, and measures until it is stopped", async () => {

@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import { expect, test } from "vitest";
 import {
   fromLevelError,
@@ -20,7 +21,11 @@ test.each<[string, unknown, StorageErrorCode]>([
   ["a closed LevelDB", errorWith(NOT_OPEN), "ioError"],
   ["an open refused without a code", errorWith(NOT_OPEN, new Error("no code")), "ioError"],
   ["a full disk", errorWith("ENOSPC"), "diskFull"],
-  ["a full quota", errorWith("EDQUOT"), "diskFull"],
+  [
+    "a full quota",
+    Object.assign(errorWith("Unknown system error -122"), { errno: -constants.errno.EDQUOT }),
+    "diskFull",
+  ],
   ["a forbidden path", errorWith("EACCES"), "permissionDenied"],
   ["a read-only file system", errorWith("EROFS"), "permissionDenied"],
   ["a path through a file", errorWith("ENOTDIR"), "notADirectory"],

@@ -2,11 +2,11 @@
  * The folder of an export on a real disk. Only its owner can read the files.
  */
 
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { readdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
 import { codeOf } from "../../common/disk/errors.ts";
 import { openFile } from "../../common/disk/open-file.ts";
-import { syncPath } from "../../common/disk/paths.ts";
+import { createDirectory, syncPath } from "../../common/disk/paths.ts";
 import { ArchiveError, type Folder } from "./ports.ts";
 import { keepPrivate } from "../../common/disk/private-directory.ts";
 
@@ -17,6 +17,7 @@ const PROBLEMS: Readonly<Record<string, readonly [string, string]>> = {
   EACCES: ["permission denied", "check its owner and mode"],
   EROFS: ["the file system is read-only", "choose another folder"],
   ENOSPC: ["the disk is full", "free some space, or choose another folder"],
+  EDQUOT: ["the disk quota is used up", "free some space, or choose another folder"],
 };
 
 /** `name` is the path as the operator gave it. */
@@ -36,8 +37,7 @@ export function diskFolder(path: string, name: string): Folder {
     name,
     prepare: () =>
       onDisk("write", async () => {
-        const created = await mkdir(path, { recursive: true, mode: 0o700 });
-        if (created !== undefined) await syncPath(dirname(path));
+        await createDirectory(path);
         const names = await readdir(path);
         if (names.length === 0) keepPrivate(path);
         return names;

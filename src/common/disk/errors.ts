@@ -8,6 +8,8 @@
  */
 
 import { statfsSync } from "node:fs";
+import { constants } from "node:os";
+import { freeBytesOf } from "./free-space.ts";
 import { isError } from "../base/result.ts";
 import type { GroupId, LogIndex } from "../base/brands.ts";
 
@@ -215,7 +217,7 @@ function diskFull(cause: unknown, dir: string): StorageError {
 
 function isFileSystemFull(dir: string): boolean {
   try {
-    return statfsSync(dir).bavail === 0;
+    return freeBytesOf(statfsSync(dir)) === 0;
   } catch {
     return false;
   }
@@ -224,6 +226,8 @@ function isFileSystemFull(dir: string): boolean {
 /** The `code` of an error, if it has one. */
 export function codeOf(error: unknown): string | undefined {
   if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
+  // libuv has no name for this error, so Node's code for it is "Unknown system error -122".
+  if ("errno" in error && error.errno === -constants.errno.EDQUOT) return "EDQUOT";
   return typeof error.code === "string" ? error.code : undefined;
 }
 

@@ -106,6 +106,7 @@ const PROBLEMS: Readonly<Record<string, readonly [string, string]>> = {
   EACCES: ["permission denied", "check its owner and mode"],
   EROFS: ["the file system is read-only", "choose another folder"],
   ENOSPC: ["the disk is full", "free some space, or choose another folder"],
+  EDQUOT: ["the disk quota is used up", "free some space, or choose another folder"],
 };
 
 async function onDisk<T>(verb: "read" | "write", path: string, run: () => Promise<T>): Promise<T> {

@@ -9,7 +9,7 @@
 import { readdir, stat, statfs } from "node:fs/promises";
 import path from "node:path";
 import { hasCode } from "../../common/disk/errors.ts";
-import { freeBytesIn } from "../../common/disk/free-space.ts";
+import { freeBytesIn, freeBytesOf } from "../../common/disk/free-space.ts";
 import { loadLevel } from "../../common/disk/level/load-level.ts";
 import { LockedLevel } from "../../common/disk/level/locked-level.ts";
 import { toError } from "../errors.ts";
@@ -351,8 +351,7 @@ async function checkRoom(dir: string): Promise<void> {
   for (const file of await readdir(dir)) {
     if (file.endsWith(".log")) needed += (await stat(path.join(dir, file))).size;
   }
-  const { bavail, bsize } = await statfs(dir);
-  if (bavail * bsize >= needed) return;
+  if ((freeBytesOf(await statfs(dir)) ?? Infinity) >= needed) return;
   throw new Error(`no space left on device (${Math.ceil(needed / 2 ** 20)} MiB must be free)`);
 }
 

@@ -140,8 +140,8 @@ export interface RangeMover {
    *
    * @example
    * async freeBytes() {
-   *   const { bavail, bsize } = await statfs(this.dir);
-   *   return bavail * bsize;
+   *   const { bavail, frsize } = await statfs(this.dir);
+   *   return bavail * frsize;
    * }
    */
   freeBytes?(): Promise<number>;

@@ -1,9 +1,14 @@
 // A folder of certificates: `ca.pem` and `ca-key.pem`, and `NAME.pem` and `NAME-key.pem` for each
 // certificate that the authority has issued. `NAME.creds` holds those two and `ca.pem` in one file.
-import { existsSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import path from "node:path";
 import { commandLine } from "../../../common/base/text/command-line.ts";
-import { whyNotReplaceable } from "../../../common/disk/replaceable.ts";
+import { codeOf } from "../../../common/disk/errors.ts";
+import {
+  replaceFilesSync,
+  type TextFile,
+  whyNotReplaceable,
+} from "../../../common/disk/replaceable.ts";
 import { expiryMsOf } from "../../../common/tls/chain.ts";
 import type { Identity } from "../../../common/tls/identity.ts";
 import {
@@ -42,11 +47,6 @@ export interface IssueOptions {
   readonly hosts: readonly string[];
   readonly validForMs?: number | undefined;
   readonly replaces?: boolean | undefined;
-}
-
-interface FileText {
-  readonly file: string;
-  readonly text: string;
 }
 
 export function pathsOf(folder: string, name: string): PairPaths {
@@ -133,23 +133,18 @@ function checkAbsent(files: readonly string[], remedy: string): void {
 }
 
 /** Each file is replaced by a rename, so that a running process never reads half of one. */
-function writeFiles(cert: FileText, secrets: readonly FileText[]): void {
+function writeFiles(cert: TextFile, secrets: readonly TextFile[]): void {
   for (const { file } of [cert, ...secrets]) {
     const problem = whyNotReplaceable(file);
     if (problem === undefined) continue;
     const remedy = "give another --dir or another name";
     throw new CliError({ message: `cannot write ${file}: ${problem}`, remedy });
   }
-  const suffix = `.${process.pid}.new`;
   try {
     createPrivate(path.dirname(cert.file));
-    for (const { file, text } of secrets) {
-      writeFileSync(file + suffix, text, { mode: 0o600, flag: "wx" });
-    }
-    writeFileSync(cert.file + suffix, cert.text, { flag: "wx" });
-    for (const { file } of [...secrets, cert]) renameSync(file + suffix, file);
+    replaceFilesSync([...secrets.map((one) => ({ ...one, mode: 0o600 })), cert]);
   } catch (error) {
-    const message = `cannot write ${cert.file} (${(error as NodeJS.ErrnoException).code})`;
+    const message = `cannot write ${cert.file} (${codeOf(error)})`;
     throw new CliError({ message, remedy: "check the folder and its permissions", cause: error });
   }
 }

@@ -1,8 +1,9 @@
 // cluster.json: how other commands find a running development cluster. It is there from when the
 // cluster is ready until it stops; after a crash it may be left behind, so readers check that a
 // process it names is alive. Only the owner may read it: it holds the launcher's token.
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
+import { replaceFilesSync } from "../../../common/disk/replaceable.ts";
 import { fieldOf, numberOf, parseJson, textOf } from "../../json-fields.ts";
 import { isRunning, type ProcessRef } from "./processes.ts";
 
@@ -42,10 +43,8 @@ export function readClusterFile(folder: string): ClusterFile | undefined {
 
 /** Readers see the old file or the new one, whole. */
 export function writeClusterFile(folder: string, file: ClusterFile): void {
-  const target = path.join(folder, CLUSTER_FILE);
-  const fresh = `${target}.${process.pid}`;
-  writeFileSync(fresh, `${JSON.stringify(file, undefined, 2)}\n`, { mode: 0o600 });
-  renameSync(fresh, target);
+  const text = `${JSON.stringify(file, undefined, 2)}\n`;
+  replaceFilesSync([{ file: path.join(folder, CLUSTER_FILE), text, mode: 0o600 }]);
 }
 
 export function removeClusterFile(folder: string): void {

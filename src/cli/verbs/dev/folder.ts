@@ -12,6 +12,7 @@ import { LOCK_FILE } from "./lock.ts";
 import { serverAddresses } from "./ports.ts";
 import { checkStoredPort } from "./stored-port.ts";
 import { createPrivate, keepPrivate } from "../../../common/disk/private-directory.ts";
+import { replaceFilesSync } from "../../../common/disk/replaceable.ts";
 
 const MARKER_FILE = "dev-cluster.json";
 const FORMAT = 1;
@@ -44,8 +45,9 @@ export function claimFolder(folder: string): void {
     });
   }
   const names = readdirSync(folder);
-  if (names.includes(MARKER_FILE) || names.every((name) => name === LOCK_FILE))
-    return keepPrivate(folder);
+  // A first start that was cut short may have left the marker's draft.
+  const isUnused = names.every((name) => name === LOCK_FILE || name.startsWith(`${MARKER_FILE}.`));
+  if (names.includes(MARKER_FILE) || isUnused) return keepPrivate(folder);
   throw new CliError({
     message: `${folder} is not the folder of a development cluster, and it is not empty`,
     remedy: "give another one with --data-dir",
@@ -93,7 +95,8 @@ export function settleMarker(
     ...(shards > 1 && { shards }),
   };
   checkStoredPort(folder, marker.basePort);
-  writeFileSync(path.join(folder, MARKER_FILE), `${JSON.stringify(marker, undefined, 2)}\n`);
+  const text = `${JSON.stringify(marker, undefined, 2)}\n`;
+  replaceFilesSync([{ file: path.join(folder, MARKER_FILE), text }]);
   return marker;
 }
 

@@ -2,6 +2,7 @@
  * Why a storage node's data directory cannot be opened, with the remedy for each cause.
  */
 
+import { codeOf } from "../../../common/disk/errors.ts";
 import { isError } from "../../../common/base/result.ts";
 import { FolderInUseError } from "../../../common/disk/directory-lock.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
@@ -10,10 +11,11 @@ const OPEN_REMEDIES: Readonly<Record<string, string>> = {
   ERR_ACCESS_DENIED: "name it in Node's --allow-fs-read and --allow-fs-write",
   EROFS: "its file system is read-only, so put dataDir or --data-dir on a writable volume",
   ENOSPC: "its file system is full, so free some space there",
+  EDQUOT: "its disk quota is used up, so free some space there",
 };
 
 export function fromOpenError(error: unknown, folder: string): NodeDataError {
-  const code = codeOf(error);
+  const code = innermostCode(error);
   const cause = { cause: error };
   const isOurs = error instanceof FolderInUseError && error.holder === "this process";
   if (isOurs) return locked(folder, "this process already");
@@ -33,9 +35,9 @@ function locked(folder: string, by: string, cause?: ErrorOptions): NodeDataError
 }
 
 /** LevelDB's reason stands in the cause of the error that `level` throws. */
-function codeOf(error: unknown): string | undefined {
+function innermostCode(error: unknown): string | undefined {
   if (!isError(error)) return undefined;
-  const inner = codeOf(error.cause);
+  const inner = innermostCode(error.cause);
   if (inner !== undefined) return inner;
-  return "code" in error && typeof error.code === "string" ? error.code : undefined;
+  return codeOf(error);
 }

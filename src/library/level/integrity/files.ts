@@ -3,7 +3,7 @@
  * no checksum of its tables, and drops the writes that it cannot read without an error.
  */
 
-import { copyFile, mkdir, readdir, rename } from "node:fs/promises";
+import { mkdir, readdir, rename } from "node:fs/promises";
 import path from "node:path";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import {
@@ -119,7 +119,7 @@ export async function mendFiles(dir: string, { files }: FileDamage): Promise<voi
   await mkdir(path.join(dir, KEPT_FOLDER), { recursive: true });
   for (const [name, sizeBytes] of files) {
     const file = await bytesOf(dir, name);
-    if (file.length > 0) await copyFile(path.join(dir, name), path.join(dir, KEPT_FOLDER, name));
+    if (file.length > 0) await replaceFile(path.join(dir, KEPT_FOLDER), name, file);
     const table = sizeBytes ? mendTable(file.subarray(0, sizeBytes), sizeBytes) : undefined;
     if (table !== undefined) await replaceFile(dir, name, table.mended);
   }

@@ -20,7 +20,8 @@ import type { Clock, Logger } from "../../../replica/ports.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { BackupSettings } from "../../config/schema.ts";
 import type { OpenBackup } from "./readers.ts";
-import { createPrivate, keepPrivate } from "../../../../common/disk/private-directory.ts";
+import { createDirectory } from "../../../../common/disk/paths.ts";
+import { keepPrivate } from "../../../../common/disk/private-directory.ts";
 
 /** The wait after a failure doubles from here, up to the interval. */
 const RETRY_MS = 2_000;
@@ -81,7 +82,7 @@ export class BackupSchedule {
   /** Keeps the rhythm over restarts, so that a crash loop cannot rotate the older backups away. */
   async #resume(): Promise<void> {
     const { clock, dir, everyMs, prefix, wallNowMs } = this.#options;
-    createPrivate(dir);
+    await createDirectory(dir);
     const names = await readdir(dir);
     // A folder with other files is not ours to close, and each backup is private anyway.
     if (names.every((name) => name.includes(".backup"))) keepPrivate(dir);
@@ -107,8 +108,8 @@ export class BackupSchedule {
     const file = join(dir, `${prefix}${stamp}.backup`);
     this.#open = opened.value;
     try {
+      await createDirectory(dir);
       if (this.#isStopped) return;
-      createPrivate(dir);
       const { bytes } = await saveBackup(file, opened.value.pieces);
       this.#last = { atMs, bytes };
       logger.info("backupSaved", { file, bytes, durationMs: Math.round(clock.nowMs() - startMs) });
