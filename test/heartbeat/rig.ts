@@ -3,7 +3,8 @@
 import { expect } from "vitest";
 import type { ServerId } from "../../src/common/base/brands.ts";
 import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Result } from "../../src/common/base/result.ts";
+import { failed, type Result } from "../../src/common/base/result.ts";
+import { refusal } from "../../src/common/wire/refusal.ts";
 import { spansOverlap } from "../../src/common/base/span.ts";
 import type {
   CreateKeyspaceRequest,
@@ -47,6 +48,8 @@ export class Rig extends VirtualCluster {
   readonly traffic: { beat: Beat; answer: BeatAnswer; bytes: number }[] = [];
   /** The methods that servers have called for the nodes. */
   readonly calls: string[] = [];
+  /** Picks the calls that fail without effect. */
+  failsCall: (method: string, request: unknown) => boolean = () => false;
   /** While this is false, all messages between the nodes and the servers are lost. */
   isReachable = true;
 
@@ -142,7 +145,7 @@ export class Rig extends VirtualCluster {
   #open(server: ServerId, ring: () => void) {
     const { heartbeat, services } = this.core(server);
     return heartbeat({
-      services: asRelayed(services, this.calls),
+      services: asRelayed(services, this),
       ring,
       onBug: (bug) => expect(bug).toBeUndefined(),
     });
@@ -179,11 +182,13 @@ export class Rig extends VirtualCluster {
 }
 
 /** A call that a server makes for a node must also be valid when it is relayed to another. */
-function asRelayed(services: ApiServices, calls: string[]): ApiServices {
+function asRelayed(services: ApiServices, rig: Rig): ApiServices {
   return byMethod((named) => {
     const { row } = named;
     return (request: unknown, context: CallContext) => {
-      calls.push(named.method);
+      rig.calls.push(named.method);
+      if (rig.failsCall(named.method, request))
+        return Promise.resolve(failed(refusal("TRANSIENT", "the call was lost")));
       const relayed = valueOf(row.decodeRequest(row.encodeRequest(request)));
       return methodOf(services, named)(relayed, context);
     };

@@ -11,6 +11,7 @@ import type {
   CopyStatus,
   OutgoingCopy,
   SpanDrop,
+  StoredData,
 } from "../../../src/common/wire/streams/heartbeat-store.ts";
 import type { HeartbeatNode, HeartbeatNodePorts, HeldRange } from "../heartbeat-node.ts";
 import type { CopyingStore, Place, Row } from "./store.ts";
@@ -38,6 +39,8 @@ export interface CopyingPorts {
   readonly work: (step: "access" | "take" | "drop" | "idle" | CopyMessage["kind"]) => Promise<void>;
   /** Resolves to what the receiver has answered, and to false if it has not. */
   readonly send: (address: string, message: CopyMessage) => Promise<boolean>;
+  /** If set, the list of stored spans is sent in pages of so many. */
+  readonly pageSpans?: number | undefined;
   /** May change each beat before it is sent. */
   readonly amend?: (beat: Beat) => Beat;
 }
@@ -65,6 +68,7 @@ export class CopyingNode {
   #dropped: Bytes[] = [];
   #last: BeatAnswer | undefined;
   #lineage: string | undefined;
+  #listed: StoredData["spans"] = [];
 
   constructor(ports: CopyingPorts) {
     const { identity, nodeId, store } = ports;
@@ -239,12 +243,19 @@ export class CopyingNode {
     const done = [...beat.done, ...level.map(({ copy }) => copy.ticket), ...this.#dropped];
     this.#dropped = [];
     const { clusterId, lineage, spans } = this.store;
-    const stored = this.#last?.wantsStored
-      ? { lineage: this.#lineage ?? lineage, clusterId, spans }
-      : undefined;
+    const list = { lineage: this.#lineage ?? lineage, clusterId, spans };
+    const stored = this.#last?.wantsStored ? this.#pageOf(list, this.#last.storedOffset) : {};
     // Rule 6: a stop waits for the running requests.
     const state = beat.state === "stopped" && this.#running.size > 0 ? "leaving" : beat.state;
-    return { ...beat, state, done, copies: sendings.map(({ status }) => status), stored };
+    return { ...beat, state, done, copies: sendings.map(({ status }) => status), ...stored };
+  }
+
+  #pageOf(now: StoredData, offset = 0): Pick<Beat, "stored" | "storedPage"> {
+    const { pageSpans } = this.#ports;
+    if (pageSpans === undefined) return { stored: now };
+    if (offset === 0) this.#listed = now.spans;
+    const data = { ...now, spans: this.#listed.slice(offset, offset + pageSpans) };
+    return { storedPage: { data, offset, hasMore: offset + pageSpans < this.#listed.length } };
   }
 }
 

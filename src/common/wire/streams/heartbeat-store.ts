@@ -16,7 +16,7 @@ import {
 } from "../limits.ts";
 import { type Codec, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, bytes, string, text, uint64 } from "../protobuf/scalars.ts";
+import { bool, bytes, string, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { name, span } from "../rpcs/common.ts";
 import { uuid } from "../rpcs/nodes.ts";
 
@@ -83,6 +83,12 @@ export interface StoredData {
   readonly lineage?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly spans: readonly StoredSpan[];
+}
+
+export interface StoredPage {
+  readonly data: StoredData;
+  readonly offset: number;
+  readonly hasMore: boolean;
 }
 
 export const ticket: Codec<Bytes> = bytes(TICKET_BYTES_MAX);
@@ -155,4 +161,10 @@ export const storedData: Codec<StoredData> = message({
     }),
     { max: STORED_SPANS_MAX },
   ),
+});
+
+export const storedPage: Codec<StoredPage> = message({
+  data: storedData,
+  offset: uint32(),
+  hasMore: bool,
 });

@@ -26,6 +26,8 @@ import {
   spanDrop,
   type StoredData,
   storedData,
+  type StoredPage,
+  storedPage,
   ticket,
   type UnservedRange,
   unservedRanges,
@@ -61,6 +63,7 @@ export interface Beat {
   readonly activity?: NodeActivity | undefined;
   readonly unready?: readonly UnservedRange[] | undefined;
   readonly stored?: StoredData | undefined;
+  readonly storedPage?: StoredPage | undefined;
 }
 
 export interface OwnedRange {
@@ -98,6 +101,7 @@ export interface BeatAnswer {
   readonly clusterId: string;
   readonly drops?: readonly SpanDrop[] | undefined;
   readonly wantsStored?: boolean | undefined;
+  readonly storedOffset?: number | undefined;
   readonly lineage?: string | undefined;
   readonly servers?: readonly string[] | undefined;
 }
@@ -193,6 +197,7 @@ export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer
       activity: optional(nodeActivity),
       unready: optional(unservedRanges),
       stored: optional(storedData),
+      storedPage: optional(storedPage),
     }),
     answer: message({
       bell: bool,
@@ -215,6 +220,7 @@ export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer
       timeoutMsMax: uint32(),
       drops: optional(list(spanDrop)),
       wantsStored: flag,
+      storedOffset: optional(uint32()),
       lineage: optional(string),
       servers: optional(list(string)),
     }),

@@ -67,6 +67,7 @@ export class ToolProcess implements Guarding {
       nodeId,
       store,
       identity: { keyspaces: nodes.keyspaces },
+      pageSpans: first % 3 === 0 ? 2 : undefined,
       launch: (own) =>
         new HeartbeatNode({
           ...own,

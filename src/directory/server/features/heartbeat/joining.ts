@@ -10,7 +10,7 @@ import type { Answered } from "../../peers/methods.ts";
 import { type Agent, register } from "./membership.ts";
 import { isRunningElsewhere, takenText } from "./predecessor.ts";
 import { RETRY_MS, WAITING_RETRY_MS } from "./shard-schedule.ts";
-import { currentStored, isAdmitted, STORED_WANTED } from "./stored.ts";
+import { isAdmitted, STORED_WANTED, type StoredList } from "./stored.ts";
 import { decodeToken, type Token } from "./token.ts";
 
 export const FOREIGN: string =
@@ -23,9 +23,15 @@ export interface JoinStep {
   readonly notice: string;
 }
 
+interface JoiningBeat {
+  readonly beat: Beat;
+  readonly token: Token;
+  readonly stored: StoredList | undefined;
+}
+
 export async function join(
   agent: Agent,
-  { beat, token }: { readonly beat: Beat; readonly token: Token },
+  { beat, stored, token }: JoiningBeat,
   context: CallContext,
 ): Answered<JoinStep> {
   const { host, joins } = agent;
@@ -35,7 +41,7 @@ export async function join(
   // The node must have kept the token's request id before that id is used.
   const isNew = decodeToken(beat.token)?.clientId !== token.clientId;
   if (isNew) return ok({ token, nextMs: turnMs(), notice: "" });
-  const obstacle = await obstacleOf(agent, beat, context);
+  const obstacle = await obstacleOf(agent, { node, stored }, context);
   if (!obstacle.ok) return obstacle;
   const notice = obstacle.value;
   // Each try surveys all shards, so nodes that must try again share the pace of new ones.
@@ -45,11 +51,13 @@ export async function join(
 }
 
 /** Why the node may not register yet. It is empty if the node may. */
-async function obstacleOf(agent: Agent, beat: Beat, context: CallContext): Answered<string> {
+async function obstacleOf(
+  agent: Agent,
+  { node, stored }: Pick<Beat, "node"> & Pick<JoiningBeat, "stored">,
+  context: CallContext,
+): Answered<string> {
   const { host, services } = agent;
-  const { node } = beat;
   if (node.reportsStored === true) {
-    const stored = currentStored(host.rootState, beat);
     if (stored === undefined) return ok(STORED_WANTED);
     const admitted = await isAdmitted({ root: host.rootState, services, node, stored }, context);
     if (!admitted.ok) return admitted;

@@ -188,3 +188,7 @@ function newRequestId({ host, prng }: Agent): RequestId {
   const clientId = parts.map((part) => part.toString(36)).join(".");
   return { clientId, sequence: 1, seenRevision, acknowledgedBelow: 0 };
 }
+
+export function keyspacesOf({ node }: Beat): readonly string[] | undefined {
+  return node.keyspaces?.length ? node.keyspaces : undefined;
+}

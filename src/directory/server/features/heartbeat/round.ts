@@ -4,21 +4,19 @@
  * safe to repeat, and safe if it arrives late.
  */
 
-import type { GroupId } from "../../../../common/base/brands.ts";
 import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NodeRoom } from "../../../../common/base/room.ts";
 import type { ApiServices, CallContext } from "../../../../common/wire/api-services.ts";
 import type { Reason } from "../../../../common/wire/errors.ts";
 import type { NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
-import type { StoredData } from "../../../../common/wire/streams/heartbeat-store.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { inTime } from "../../peers/countdown.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { BATCH_TICKETS, renewForNode, type RenewalQuestion } from "./renewal.ts";
 import type { Report } from "./report.ts";
-import { openWithStored, STORED_WANTED } from "./stored.ts";
+import { openWithStored, STORED_WANTED, type StoredList } from "./stored.ts";
 import type { ShardTickets } from "./tickets.ts";
 import type { Ticket } from "./token.ts";
 
@@ -29,8 +27,7 @@ export interface Round extends RenewalQuestion {
   readonly services: ApiServices;
   readonly node: NodeIdentity;
   readonly tickets: ShardTickets;
-  readonly stored: StoredData | undefined;
-  readonly reportedTo: Set<GroupId>;
+  readonly stored: StoredList | undefined;
   readonly room: NodeRoom | undefined;
   /** Slow tickets hold the renewal back for at most this long. */
   readonly ticketsMs: number;
@@ -61,8 +58,8 @@ export async function runRound(
       return ok({ kind: "waiting", notice: STORED_WANTED });
     const opened = await (stored === undefined
       ? services.ownership.openSession(session, context)
-      : openWithStored({ ...round, root: host.rootState, stored }, session, context));
-    // The replica that answered had not applied the report yet, so the next round tries again.
+      : openWithStored({ ...round, stored }, session, context));
+    // The shard needs the earlier pages too, or its replica had not applied the report yet.
     if (opened.ok && opened.value.reportEpochsFirst === true)
       return ok({ kind: "waiting", notice: STORED_WANTED });
     if (opened.ok) continue;

@@ -29,11 +29,11 @@ import type { Serving } from "../serving.ts";
 import { ActivityReports } from "./activity.ts";
 import { Bells } from "./bells.ts";
 import { FOREIGN, join } from "./joining.ts";
-import { type Agent, drain, JoinQueue, noticeFor, readToken } from "./membership.ts";
+import { type Agent, drain, JoinQueue, keyspacesOf, noticeFor, readToken } from "./membership.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
 import { RETRY_MS, sessionsOf, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
-import { currentStored, storeFields } from "./stored.ts";
+import { StoredPages } from "./stored-pages.ts";
 import { NO_TICKETS, readTickets, type Tickets } from "./tickets.ts";
 import { ACCEPT_MS_MAX, TIMEOUT_MS_MAX, timeoutMsMaxOf, timeoutMsOf } from "./timeouts.ts";
 import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
@@ -72,7 +72,7 @@ class NodeStream implements HeartbeatStream {
   readonly #bells: Bells;
   readonly #call: HeartbeatCall;
   readonly #activity: ActivityReports;
-  readonly #reportedTo = new Set<GroupId>();
+  readonly #stored: StoredPages;
   #serversDigest = 0;
   #foreignSinceMs: number | undefined;
   #sent: { readonly token: Token; readonly bytes: Bytes } | undefined;
@@ -90,6 +90,7 @@ class NodeStream implements HeartbeatStream {
     this.#bells = bells;
     this.#call = call;
     this.#activity = new ActivityReports(agent);
+    this.#stored = new StoredPages(agent, () => this.#context(), call.onBug);
   }
 
   async beat(beat: Beat): Answered<BeatAnswer> {
@@ -147,20 +148,24 @@ class NodeStream implements HeartbeatStream {
   }
 
   async #join(beat: Beat, token: Token): Answered<BeatAnswer> {
-    const step = await join(this.#agent, { beat, token }, this.#context());
+    const stored = this.#stored.take(beat, token);
+    const step = await join(this.#agent, { beat, token, stored }, this.#context());
     if (!step.ok) return step;
     const { nextMs, notice, token: next } = step.value;
-    const nowMs = this.#agent.host.clock.nowMs();
-    this.#foreignSinceMs = notice === FOREIGN ? (this.#foreignSinceMs ?? nowMs) : undefined;
-    if (nowMs - (this.#foreignSinceMs ?? nowMs) >= FOREIGN_MS)
-      return failed(refusal("TRANSIENT", FOREIGN));
     const ending = { drained: beat.state !== "running", closed: beat.state === "stopped" };
-    const store = storeFields(this.#agent.host.rootState, beat, {
-      isAdmitted: next.incarnation !== 0,
-      lacksSession: true,
-    });
-    const pace = { nextMs, timeoutMs: TIMEOUT_MS_MAX };
-    return ok({ ...this.#bare(beat, next), notice, ...pace, ...ending, ...store });
+    const bare = {
+      ...this.#bare(beat, next),
+      ...ending,
+      notice,
+      nextMs,
+      timeoutMs: TIMEOUT_MS_MAX,
+    };
+    const store = { isAdmitted: next.incarnation !== 0, lacksSession: true };
+    const answer = this.#stored.amend(bare, beat, store);
+    const nowMs = this.#agent.host.clock.nowMs();
+    this.#foreignSinceMs = answer.notice === FOREIGN ? (this.#foreignSinceMs ?? nowMs) : undefined;
+    const isSentOn = nowMs - (this.#foreignSinceMs ?? nowMs) >= FOREIGN_MS;
+    return isSentOn ? failed(refusal("TRANSIENT", FOREIGN)) : ok(answer);
   }
 
   async #answerUnheard(beat: Beat, token: Token): Answered<BeatAnswer> {
@@ -175,8 +180,8 @@ class NodeStream implements HeartbeatStream {
     const draft = await listUnrenewed(host, node, limits);
     unheardLog.note(nodeId);
     const pace = { nextMs: 0, timeoutMs: this.#timeoutMs() };
-    const store = storeFields(host.rootState, beat, sessionsOf(this.#shards));
-    return ok({ ...this.#bare(beat, token), ...draft, ...pace, ...store, notice: UNHEARD });
+    const answer = { ...this.#bare(beat, token), ...draft, ...pace, notice: UNHEARD };
+    return ok(this.#stored.amend(answer, beat, sessionsOf(this.#shards)));
   }
 
   /** An answer that has only the next token. */
@@ -221,13 +226,14 @@ class NodeStream implements HeartbeatStream {
     }
   }
 
-  #startRounds(beat: Beat, { incarnation, nodeId }: Token, tickets: Tickets): StartedRound[] {
+  #startRounds(beat: Beat, token: Token, tickets: Tickets): StartedRound[] {
+    const { incarnation, nodeId } = token;
     const { host, services } = this.#agent;
     const { clockMs } = beat;
     const [startMs, isStopped] = [host.clock.nowMs(), beat.state === "stopped"];
     const keyspaces = keyspacesOf(beat);
     const [owner, ticketsMs] = [{ nodeId, incarnation }, this.#timeoutMs() / 4];
-    const stored = currentStored(host.rootState, beat);
+    const stored = this.#stored.take(beat, token);
     const started: StartedRound[] = [];
     for (const shard of this.#shards) {
       if (shard.round !== undefined || shard.isClosed) continue;
@@ -235,7 +241,9 @@ class NodeStream implements HeartbeatStream {
       const own = tickets.get(cursor.group) ?? NO_TICKETS;
       const ticketCount = own.count;
       const isCopying = own.progress.length > 0;
-      const isUrgent = ticketCount > 0 || isStopped || shard.hasNews;
+      // The last of several pages does not come again soon.
+      const hasWaited = stored?.following !== undefined && !shard.hasSession;
+      const isUrgent = ticketCount > 0 || isStopped || shard.hasNews || hasWaited;
       if (!isUrgent && !shard.isDue(startMs)) continue;
       const round: StartedRound = { clockMs, startMs, ticketCount, isCopying, result: undefined };
       started.push(round);
@@ -252,7 +260,6 @@ class NodeStream implements HeartbeatStream {
         node: beat.node,
         tickets: own,
         stored,
-        reportedTo: this.#reportedTo,
         room: this.#activity.room,
       };
       runRound(host, work, this.#context()).then((result) => {
@@ -314,8 +321,7 @@ class NodeStream implements HeartbeatStream {
     let dueMs = nowMs + (state === "running" ? this.#activity.everyMs : RETRY_MS);
     for (const shard of this.#shards) dueMs = Math.min(dueMs, shard.nextBeatMs(nowMs, timeoutMs));
     const nextMs = dueMs === Infinity ? RETRY_MS : Math.max(0, Math.ceil(dueMs - nowMs));
-    this.#mayRing = nextMs > 0;
-    return ok({
+    const answer: BeatAnswer = {
       bell: false,
       token: this.#send(beat, token),
       nextMs,
@@ -330,8 +336,10 @@ class NodeStream implements HeartbeatStream {
       clusterId: token.clusterId,
       drops: draft.drops,
       servers: this.#newServers(),
-      ...storeFields(rootState, beat, sessionsOf(this.#shards)),
-    });
+    };
+    const amended = this.#stored.amend(answer, beat, sessionsOf(this.#shards));
+    this.#mayRing = amended.nextMs > 0;
+    return ok(amended);
   }
 
   #take(shard: ShardSchedule, round: StartedRound, report: Report, draft: AnswerDraft): void {
@@ -382,10 +390,6 @@ class NodeStream implements HeartbeatStream {
     const timeoutMs = Math.max(TIMEOUT_MS_MAX, this.#timeoutMs());
     return countdown(this.#agent.host, { caller, timeoutMs, isAbandoned });
   }
-}
-
-function keyspacesOf({ node }: Beat): readonly string[] | undefined {
-  return node.keyspaces?.length ? node.keyspaces : undefined;
 }
 
 function unanswered(group: GroupId): Refusal {

@@ -106,7 +106,15 @@ function admitBeat(
   if (!read.ok) return read;
   const beat = read.value;
   const charge = decoded.admit(
-    [beat.done, beat.refused, beat.copies, beat.unready, beat.activity, beat.stored],
+    [
+      beat.done,
+      beat.refused,
+      beat.copies,
+      beat.unready,
+      beat.activity,
+      beat.stored,
+      beat.storedPage,
+    ],
     true,
   );
   if (charge !== undefined) return ok({ beat, charge });
@@ -114,8 +122,8 @@ function admitBeat(
   const refused = beat.refused.slice(0, TICKETS_WITHOUT_ROOM);
   const copies = beat.copies?.slice(0, TICKETS_WITHOUT_ROOM);
   const unready = beat.unready?.slice(0, TICKETS_WITHOUT_ROOM);
-  const lists = { done, refused, copies, unready, activity: undefined, stored: undefined };
-  return ok({ beat: { ...beat, ...lists }, charge: 0 });
+  const unread = { activity: undefined, stored: undefined, storedPage: undefined };
+  return ok({ beat: { ...beat, done, refused, copies, unready, ...unread }, charge: 0 });
 }
 
 function ignore(): void {}
