@@ -1,6 +1,6 @@
 // Every server's console shows the load, although only the shard's leader receives the reports.
-import { expect, test } from "vitest";
-import { electedCluster } from "../../kit/virtual/calls.ts";
+import { expect, test, vi } from "vitest";
+import { electedCluster, register } from "../../kit/virtual/calls.ts";
 import { WAIT } from "../../kit/virtual/cluster.ts";
 
 test("a follower fetches the leader's load on request, and says so if it cannot", async () => {
@@ -13,4 +13,19 @@ test("a follower fetches the leader's load on request, and says so if it cannot"
   expect(await ask(true)).toMatchObject({ isLeader: true, header: { serverId: follower } });
   cluster.cutOff(follower);
   expect(await ask(true)).toMatchObject({ isLeader: false });
+});
+
+test("the leader is not asked for a caller that has left", async () => {
+  const { cluster, follower } = await electedCluster([]);
+  await register(cluster, follower, "a");
+  const { ownership } = cluster.at(follower);
+  const isAbandoned = vi.fn(() => true);
+  const left = { ...WAIT, isAbandoned };
+  const load = ownership.getLoad({ keyspace: "demo", limit: 0, askLeader: true }, left);
+  expect(await cluster.answer(load)).toMatchObject({ isLeader: false });
+  for (const allowPartial of [false, true]) {
+    isAbandoned.mockClear();
+    await cluster.result(ownership.describeNode({ nodeId: "a", allowPartial }, left));
+    expect(isAbandoned, `with allowPartial ${allowPartial}`).toHaveBeenCalled();
+  }
 });

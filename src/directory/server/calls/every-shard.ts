@@ -10,7 +10,7 @@ import type { PartialAnswer, PartialRequest, Refusal } from "../../../common/wir
 import type { CallContext } from "../../../common/wire/api-services.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
 import { type ClusterGroups, lacksQuorum, pause } from "../groups/cluster-groups.ts";
-import { countdown } from "../peers/countdown.ts";
+import { countdown, within } from "../peers/countdown.ts";
 import type { Answered } from "../peers/methods.ts";
 import type { CallHost } from "./call-host.ts";
 import { ask } from "./group-calls.ts";
@@ -73,7 +73,7 @@ export async function surveyShards<Question, Part>(
   const isSkipped = (group: GroupId): boolean => allowPartial && lacksQuorum(groups, group);
   const left = countdown(groups, context);
   const timeoutMs = Math.min(PARTIAL_WAIT_MS, 0.75 * left.timeoutMs);
-  const patience = allowPartial ? countdown(groups, { timeoutMs }) : left;
+  const patience = allowPartial ? countdown(groups, within(context, timeoutMs)) : left;
   do {
     const all = listed();
     const asked = all.every(isSkipped) ? all : all.filter((group) => !isSkipped(group));

@@ -9,7 +9,7 @@ import { methodOf } from "../../../common/wire/api-services.ts";
 import type { Header } from "../../../common/wire/api.ts";
 import { methodRows, type NamedRow } from "../../../common/wire/methods.ts";
 import { isElsewhere, mayBeElsewhere } from "../groups/cluster-groups.ts";
-import { countdown } from "../peers/countdown.ts";
+import { countdown, within } from "../peers/countdown.ts";
 import { callPeer, lacksReplica } from "../peers/failover.ts";
 import { type PeerMethod, peerMethod } from "../peers/methods.ts";
 import type { CallHost, Run, Stage, UnaryRpc } from "./call-host.ts";
@@ -82,7 +82,7 @@ export const askLeader: Stage = (next, { row }, host) => {
       ({ group } = place.value.shard.access);
     }
     if (host.holders.candidates(group, "leader").length === 0) return next(request, context);
-    const half = { caller: context.caller, timeoutMs: context.timeoutMs / 2 };
+    const half = within(context, context.timeoutMs / 2);
     const answer = await callPeer(host, { group, method, request }, half);
     return answer.ok ? ok(asOwn(host.self, answer.value)) : next(request, context);
   };

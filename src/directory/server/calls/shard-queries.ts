@@ -19,6 +19,7 @@ import type { CallHost } from "./call-host.ts";
 import { openShard, refuseElsewhere } from "./open-shard.ts";
 import type { CallContext } from "../../../common/wire/api-services.ts";
 import { readBarrier } from "./read-barrier.ts";
+import { within } from "../peers/countdown.ts";
 
 export interface ShardQuery<Question, Part> extends PeerMethod<Question, Part> {
   run(source: ViewSource, question: Question, shard: ShardGroup, host: CallHost): Part;
@@ -82,7 +83,7 @@ export async function queryShard<Question, Part>(
   const { group, query, question } = asked;
   if (query.prefersLeader === true && groups.holders.candidates(group, "leader").length > 0) {
     const method = { ...query, target: "leader", retry: "never" } as const;
-    const half = { caller: context.caller, timeoutMs: context.timeoutMs / 2 };
+    const half = within(context, context.timeoutMs / 2);
     const told = await callPeer(groups, { group, method, request: question }, half);
     if (told.ok) return told;
   }

@@ -10,6 +10,11 @@ export function countdown({ clock }: { readonly clock: Clock }, context: CallCon
   return new Countdown(clock, context);
 }
 
+/** One step of a call, with less time. It still ends when the caller leaves (law 51). */
+export function within({ caller, isAbandoned }: CallContext, timeoutMs: number): CallContext {
+  return { caller, isAbandoned, timeoutMs };
+}
+
 /** A class, since an object literal with getters gets a shape of its own at every call. */
 class Countdown implements CallContext {
   readonly #clock: Clock;

@@ -46,7 +46,7 @@ export const PEER_STATUS: PeerMethod<api.GetStatusRequest, api.ClusterStatus> = 
 export const getStatus: Handler<"getStatus"> = async (
   groups,
   { linearizableGroup: group, ofServerId: server = groups.self },
-  { timeoutMs },
+  context,
 ) => {
   if (server !== groups.self) {
     if (!groups.facts.servers().some(({ serverId }) => serverId === server))
@@ -56,14 +56,14 @@ export const getStatus: Handler<"getStatus"> = async (
       return failed(refusal("INVALID", `${message}; ask server ${server} itself`));
     }
     const request = group === undefined ? {} : { linearizableGroup: group };
-    return await callPeer(groups, { server, method: PEER_STATUS, request }, { timeoutMs });
+    return await callPeer(groups, { server, method: PEER_STATUS, request }, context);
   }
   if (group !== undefined && isElsewhere(groups, group)) {
     // The client needs a recent revision of that group for its request ids.
     const told = await callPeer(
       groups,
       { group, method: PEER_STATUS, request: { linearizableGroup: group } },
-      { timeoutMs },
+      context,
     );
     if (!told.ok) return told;
     const own = measuredStatus(groups);
@@ -75,7 +75,7 @@ export const getStatus: Handler<"getStatus"> = async (
   }
   const access = group === undefined ? undefined : accessOf(groups, group);
   if (access !== undefined) {
-    const unread = await readBarrier(access, { timeoutMs });
+    const unread = await readBarrier(access, context);
     if (unread !== undefined) return failed(unread);
     // If the shard has left during the read, the status would lack the group that was asked for.
     if (isElsewhere(groups, access.group)) return failed(refuseElsewhere(groups, access.group));

@@ -18,6 +18,7 @@ import { headerOf, type ShardGroup } from "../../groups/cluster-groups.ts";
 import { callPeer } from "../../peers/failover.ts";
 import { type Answered, binaryCodecs, type PeerMethod, peerMethod } from "../../peers/methods.ts";
 import type { Handler, Serving } from "../serving.ts";
+import { within } from "../../peers/countdown.ts";
 
 /** A node calls every few seconds, so two lost calls do not end the problem. */
 const STRAY_LIFE_MS = 12_000;
@@ -93,7 +94,7 @@ export async function noteStray(
 ): Promise<boolean> {
   // An older server could not list a problem of this kind.
   if (groups.rootState.version < LINEAGE_VERSION) return false;
-  const noted = await atLeader(groups, NOTE_STRAY, stray, { timeoutMs: context.timeoutMs / 2 });
+  const noted = await atLeader(groups, NOTE_STRAY, stray, within(context, context.timeoutMs / 2));
   return noted.ok && noted.value;
 }
 

@@ -30,6 +30,7 @@ import { readShard } from "./reading.ts";
 import { FIRST_SHARD } from "../../../../common/base/brands.ts";
 import { preferLeader, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { list, struct, text, uint } from "../../../../common/base/codec.ts";
+import { within } from "../../peers/countdown.ts";
 
 const FINDINGS_PER_ANSWER = 200;
 
@@ -75,9 +76,9 @@ export const canStop: Handler<"canStop"> = async (groups, request, context) => {
 async function stopWarnings(
   groups: Serving,
   nodeIds: readonly string[],
-  { caller, timeoutMs }: CallContext,
+  context: CallContext,
 ): Promise<Shortage[]> {
-  const half = { caller, timeoutMs: timeoutMs / 2 };
+  const half = within(context, context.timeoutMs / 2);
   const parts = await queryShards(groups, preferLeader(STOP_WARNINGS), nodeIds, half);
   const all = parts.ok ? parts.value.flat() : [];
   const byPool = new Map(all.map((one) => [`${one.reason} ${one.keyspace}`, one]));
