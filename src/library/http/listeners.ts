@@ -5,13 +5,19 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { PassThrough, type Readable } from "node:stream";
-import type { FastifyPluginCallback, FastifyRequest } from "fastify";
+import type { FastifyInstance, FastifyPluginCallback, FastifyRequest } from "fastify";
 import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
 import { httpForwarder } from "./forward.ts";
 import { Senders } from "./senders.ts";
 import type { Host } from "../host.ts";
 import type { HttpResult } from "./response.ts";
 import type { OutgoingBody } from "./streams/outgoing-body.ts";
+
+const PATHS = ["/", "/*"];
+const CONSTRAINT = "cadastre";
+
+type ConstraintStrategy = Parameters<FastifyInstance["addConstraintStrategy"]>[0];
+type Storage = ReturnType<ConstraintStrategy["storage"]>;
 
 export function httpNodeOf(
   parts: Pick<HttpNode, "measures" | "path" | "warn"> & { readonly host: Host },
@@ -51,8 +57,9 @@ export function fastifyPlugin(
   return (app, _options, done) => {
     app.removeAllContentTypeParsers();
     app.addContentTypeParser("*", (_request, payload, parsed) => parsed(null, payload));
-    for (const path of ["/", "/*"]) {
-      app.all(path, async (request, reply) => {
+    if (!app.hasConstraintStrategy(CONSTRAINT)) app.addConstraintStrategy(routedRequests(app));
+    for (const path of PATHS) {
+      app.all(path, { constraints: { [CONSTRAINT]: "node" } }, async (request, reply) => {
         const upload = (request.body as Readable | undefined) ?? request.raw;
         const { body, headers, status, stream } = await respond(request, upload);
         const payload = stream === undefined ? body : toPayload(stream, reply.raw);
@@ -61,6 +68,30 @@ export function fastifyPlugin(
     }
     onListener((request, response) => app.routing(request, response));
     done();
+  };
+}
+
+/**
+ * Other plugins declare every path too, as @fastify/cors and @fastify/static do. A route with a
+ * constraint can stand beside theirs. A request that names no keyspace is left to them, if they
+ * exist, and otherwise the node says what it lacks.
+ */
+function routedRequests(app: FastifyInstance): ConstraintStrategy {
+  const isTaken: Record<string, boolean> = {};
+  return {
+    name: CONSTRAINT,
+    storage: () => {
+      const routes = new Map<unknown, Parameters<Storage["set"]>[1]>();
+      return {
+        get: (value) => routes.get(value) ?? null,
+        set: (value, one) => routes.set(value, one),
+      };
+    },
+    deriveConstraint: ({ headers, method = "" }) => {
+      if (headers["cadastre-keyspace"] !== undefined) return "node";
+      isTaken[method] ??= PATHS.some((url) => app.hasRoute({ method, url }));
+      return isTaken[method] ? "other" : "node";
+    },
   };
 }
 

@@ -159,7 +159,7 @@ export class HttpUpstreamRequest extends UpstreamRequest implements ExchangeHand
     if (head === undefined || !this.mayWrite()) return false;
     if (this.isCommitted) return true;
     try {
-      call.reply.head(head, call.mark(answerHeaders(head)));
+      call.reply.head(head, call.mark(answerHeaders(head)), call.next !== undefined);
     } catch (error) {
       this.cut(`the response cannot be passed on (${toError(error).message})`);
       return false;

@@ -29,8 +29,11 @@ export class Reply {
     this.writers = response;
   }
 
-  /** Throws if Node cannot write this status or one of these headers. */
-  head({ statusCode = 502, statusMessage = "" }: Status, headers: string[]): void {
+  /**
+   * Throws if Node cannot write this status or one of these headers. `isWhole`: the response comes
+   * from another instance of this application, so middleware in front of ours has nothing to add.
+   */
+  head({ statusCode = 502, statusMessage = "" }: Status, headers: string[], isWhole = false): void {
     const { response, writers } = this;
     const isShared = Object.hasOwn(response, "writeHead") || response.getHeaderNames().length > 0;
     if (!isShared) return void writers.writeHead(statusCode, statusMessage, headers);
@@ -38,8 +41,10 @@ export class Reply {
     this.isWritingHead = true;
     try {
       const pairs = pairsOf(headers);
-      for (const [name] of pairs) if (response.hasHeader(name)) response.removeHeader(name);
+      const replaced = isWhole ? response.getHeaderNames() : pairs.map(([name]) => name);
+      for (const name of replaced) if (response.hasHeader(name)) response.removeHeader(name);
       for (const [name, value] of pairs) response.appendHeader(name, value);
+      if (isWhole) refuseCookies(response);
       writers.writeHead(statusCode, statusMessage);
     } finally {
       this.isWritingHead = false;
@@ -102,5 +107,17 @@ export class Reply {
       request.httpVersion === "1.0" && socket?.remotePort !== undefined && !("encrypted" in socket);
     if (needsReset) socket.resetAndDestroy();
     this.response.destroy();
+  }
+}
+
+/**
+ * Session middleware sets its cookie from within `writeHead`. That of a session which began at this
+ * hop would replace the owner's, and the caller would lose what the owner has stored for it.
+ */
+function refuseCookies(response: ServerResponse): void {
+  for (const setter of ["setHeader", "appendHeader"] as const) {
+    const set = response[setter].bind(response);
+    response[setter] = (name: string, value: never): ServerResponse =>
+      name.toLowerCase() === "set-cookie" ? response : set(name, value);
   }
 }
