@@ -11,6 +11,8 @@ import fs from "node:fs/promises";
 import sqlite from "node-sqlite3-wasm";
 
 const SNAPSHOT_EVERY = 100;
+/** A tenant has files open only during a turn, five at most. Many systems allow 1,024 in all. */
+const TURNS_MAX = 64;
 // The local file need not survive a crash, so SQLite does not have to sync it.
 const SETUP = `PRAGMA synchronous = OFF; PRAGMA journal_mode = MEMORY;
   CREATE TABLE IF NOT EXISTS notes (number INTEGER PRIMARY KEY, operation TEXT UNIQUE, text TEXT)`;
@@ -83,7 +85,15 @@ export class Tenant {
   }
 
   #inTurn(work) {
-    const result = this.#queue.then(work);
+    const result = this.#queue.then(async () => {
+      await takeTurn();
+      try {
+        return await work();
+      } finally {
+        endTurn();
+        this.#close();
+      }
+    });
     this.#queue = result.catch(() => {});
     return result;
   }
@@ -134,12 +144,28 @@ export class Tenant {
     return (this.#database = database);
   }
 
-  async #removeFile() {
+  #close() {
     this.#database?.close();
     this.#database = undefined;
+  }
+
+  async #removeFile() {
+    this.#close();
     this.#count = 0;
     for (const file of [this.#file, `${this.#file}.part`]) await fs.rm(file, { force: true });
   }
+}
+
+let turns = 0;
+const waiting = [];
+
+function takeTurn() {
+  return ++turns <= TURNS_MAX ? undefined : new Promise((resolve) => waiting.push(resolve));
+}
+
+function endTurn() {
+  turns--;
+  waiting.shift()?.();
 }
 
 /** Adds a whole file durably, and never replaces one. */
