@@ -46,3 +46,13 @@ test.each(MAP_FORMATS)("%s stops reading an endless line, and endless nonsense",
     expect(kindsOf(importMap(format, chunks), "error")).toContain("limitExceeded");
   }
 });
+
+// A pattern that backtracks takes minutes here, and so runs into the test's timeout.
+test("lines of bars before a listing are skipped as titles", () => {
+  const bars = `${"|".repeat(1_000)}\n`.repeat(199);
+  const map = importMap("tikv-regions", `${bars}[{"id":1,"start_key":"","end_key":""}]`);
+  expect([isImportable(map), kindsOf(map, "warning")]).toEqual([
+    true,
+    expect.arrayContaining(["skippedText"]),
+  ]);
+});

@@ -54,7 +54,7 @@ const RING_ROW = /\b(?:Up|Down)\s+(?:Normal|Leaving|Moving)\b|\s-?\d{10,}$/;
 export const JSON_START: RegExp = /^\{|^\[\s*(?:$|["{[\]])/;
 
 /** A token, a node id or a table's cell. A line that holds one is never skipped as a title. */
-const DATA = /\d{10}|[0-9a-f]{32}|[|\t].*[|\t].*\w/;
+const DATA = /\d{10}|[0-9a-f]{32}|^[^|\t]*[|\t][^|\t]*[|\t]\W*\w/;
 
 /** Cells can be empty or hold spaces, so the columns of such a table cannot be recovered. */
 export const TABS_LOST: string =
