@@ -15,12 +15,15 @@ import type { KeyspaceOptions } from "./keyspace-terms.ts";
 import type { JoinOptions } from "./node/join-options.ts";
 import type { StorageNode } from "./node/storage-node.ts";
 import {
+  JOIN_OPTIONS,
   warnOfDeduplication,
   warnOfJoinOptions,
   warnOfKeyspaceOptions,
   warnOfShardingOptions,
   warnOfWorkOptions,
+  WORK_OPTIONS,
 } from "./option-names.ts";
+import { knownOptions } from "../common/base/text/unknown-options.ts";
 import type { Owners } from "./owners.ts";
 import { Front } from "./proxy/front.ts";
 import { KeyRuleReporter } from "./proxy/key/reporter.ts";
@@ -92,7 +95,7 @@ export class Cadastre {
   async join(options: JoinOptions): Promise<StorageNode> {
     warnOfJoinOptions(options, this.#host.log);
     warnOfDeduplication(options.deduplication, this.#host.log);
-    const given = { ...options };
+    const given = knownOptions({ ...options }, JOIN_OPTIONS);
     return this.#add(given, async (signal, forget) =>
       (await this.#host.loadOwners()).join(this.#host, { ...given, signal }, forget),
     );
@@ -111,7 +114,7 @@ export class Cadastre {
    */
   async work(keyspace: string, work: WorkFunction, options: WorkOptions): Promise<Worker> {
     warnOfWorkOptions(options, this.#host.log);
-    const given = { ...options };
+    const given = knownOptions({ ...options }, WORK_OPTIONS);
     return this.#add(given, async (signal, forget) => {
       const owners = await this.#host.loadOwners();
       return owners.work(this.#host, { keyspace, work, options: { ...given, signal } }, forget);

@@ -11,7 +11,7 @@ import type { Client } from "./client/client.ts";
 import { localRefusal } from "./client/errors.ts";
 import type { OperationId } from "./client/routing/types.ts";
 import type { Refusal } from "../common/wire/api.ts";
-import { KEY_BYTES_MAX, NAME_CHARS_MAX } from "../common/wire/limits.ts";
+import { isName, KEY_BYTES_MAX } from "../common/wire/limits.ts";
 import { traceHeaders } from "./observe/tracing.ts";
 
 /** What a client sends with a request, so that the node can check its route. */
@@ -56,7 +56,6 @@ const ESCAPES = Array.from({ length: 256 }, (_, byte) =>
   String.fromCharCode(byte).replace(/[^\w.~-]/, `%${byte.toString(16).padStart(2, "0")}`),
 );
 const CLAIMS_MAX = 1_000;
-const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
 const OPERATION_ID = /^[!-~]{1,128}$/;
 const ADDRESS =
   /^(?:dns:|ipv[46]:)?(?:\[[\da-f.]*:[\da-f:.]+(?:%[\w.-]+)?\]|[^\s/\\:@?#[\]]+):(\d{1,5})$/i;
@@ -125,10 +124,6 @@ export function foreignClaim(
     `this storage node belongs to cluster ${clusterId}, not ${meant}; ` +
     "check the owner's address, or restart the client if its cluster was restored under a new id";
   return localRefusal("WRONG_NODE", message, { metadata: { clusterId, expectedClusterId: meant } });
-}
-
-export function isName(text: unknown): text is string {
-  return typeof text === "string" && NAME.test(text);
 }
 
 /**

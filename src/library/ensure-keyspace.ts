@@ -16,7 +16,7 @@ import type { KeyspaceRecord } from "../common/wire/api.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../common/wire/limits.ts";
 import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
-import { keyspacesByName } from "./client/shards/keyspace-list.ts";
+import { readKeyspace } from "./client/shards/keyspace-list.ts";
 import { type KeyspaceOptions, warnOfUnappliedTerms } from "./keyspace-terms.ts";
 
 const PARTITIONS_DEFAULT = 64;
@@ -57,7 +57,7 @@ export async function ensureKeyspace(
   const retry = new Retry(DELAYS.brief, host);
   let isNew = false;
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
-    const record = (await keyspacesByName(client, { signal, withCounts: true })).get(name);
+    const { record } = await readKeyspace(client, name, { signal, withCounts: true });
     if (record?.state === "ready" && record.deleting !== true) {
       checkFixedTerms(record, options);
       if (!isNew) await warnOfUnappliedTerms(host, record, options, signal);

@@ -4,7 +4,11 @@
  */
 
 import { mapSettings } from "../common/base/keyspace-settings.ts";
-import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
+import {
+  type OptionCheck,
+  optionCheck,
+  type OptionNames,
+} from "../common/base/text/unknown-options.ts";
 import type { WaitOptions } from "./client/until-available.ts";
 import type { Patience } from "./fence/guard/request-queue.ts";
 import type { KeyspaceOptions } from "./keyspace-terms.ts";
@@ -17,7 +21,7 @@ import type { ProxyOptions, ShardingOptions } from "./proxy/options.ts";
 import type { WorkOptions } from "./work/work-options.ts";
 
 const WAIT = { wait: true, onWait: true, signal: true } as const;
-const WORK = {
+export const WORK_OPTIONS: OptionNames<WorkOptions> = {
   ...WAIT,
   id: true,
   dataDir: true,
@@ -30,7 +34,7 @@ const WORK = {
   leaveTimeoutMs: true,
   renewalThread: true,
   drainMs: true,
-} as const;
+};
 const RUN = {
   readOnly: true,
   serial: true,
@@ -65,8 +69,8 @@ export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & 
   },
 );
 
-export const warnOfJoinOptions: OptionCheck = optionCheck<JoinOptions>("join", {
-  ...WORK,
+export const JOIN_OPTIONS: OptionNames<JoinOptions> = {
+  ...WORK_OPTIONS,
   address: true,
   keyspaces: true,
   key: true,
@@ -80,14 +84,16 @@ export const warnOfJoinOptions: OptionCheck = optionCheck<JoinOptions>("join", {
   flushConcurrency: true,
   maxInFlight: true,
   deduplication: true,
-});
+};
+
+export const warnOfJoinOptions: OptionCheck = optionCheck<JoinOptions>("join", JOIN_OPTIONS);
 
 export const warnOfDeduplication: OptionCheck = optionCheck<DeduplicationLimits>("deduplication", {
   maxOperations: true,
   maxBytes: true,
 });
 
-export const warnOfWorkOptions: OptionCheck = optionCheck<WorkOptions>("work", WORK);
+export const warnOfWorkOptions: OptionCheck = optionCheck<WorkOptions>("work", WORK_OPTIONS);
 
 export const warnOfHttpOptions: OptionCheck = optionCheck<HttpOptions>("a node's HTTP handler", {
   serial: true,
@@ -111,6 +117,15 @@ export const warnOfRunAllOptions: OptionCheck = optionCheck<Omit<RunOptions, "fo
   "node.runAll",
   RUN,
 );
+
+/** As `knownOptions`, but fast enough for every request. */
+export function runOptionsOf<Value = never>(
+  given: Omit<RunOptions, "forward"> & Patience,
+  forward?: RunOptions<Value>["forward"],
+): RunOptions<Value> & Patience {
+  const { isAbandoned, isPosition, readOnly, repeatable, scope, serial, timeoutMs } = given;
+  return { isPosition, readOnly, repeatable, scope, serial, timeoutMs, isAbandoned, forward };
+}
 
 export const warnOfShardingOptions: OptionCheck = optionCheck<
   ShardingOptions & Pick<ProxyOptions, "privatePath">

@@ -112,3 +112,20 @@ test.each<[string, () => unknown]>([
   await call();
   expect(warnings).toEqual(WARNED);
 });
+
+test("an option that is said to be ignored has no effect", async () => {
+  const [world, warnings] = [new World(), processWarnings()];
+  await world.keyspace({ partitions: 1, placement: "auto" });
+  const used: string[] = [];
+  const trap = (name: string): object => ({ [name]: () => used.push(name) });
+  const mover = { mover: new MemoryStore(), maxRequestsPerSecond: -1 } as object;
+  const worker = await world.cadastre.work("kv", async () => {}, { id: "w", ...mover });
+  await world.until(() => worker.ranges().length === 1);
+  await worker.leave();
+  const node = await world.join("a", { registerDeadlineMs: -1, ...trap("onGone") } as object);
+  await world.until(() => node.ranges().length === 1);
+  const routes = await world.cadastre.routes("kv");
+  await routes.withOwner("k", (to) => node.run(to.claim, () => 1, trap("isSecret")));
+  expect(used).toEqual([]);
+  expect(warnings).toHaveLength(5);
+});

@@ -194,6 +194,8 @@ test("a router of an empty cluster is ready, and knows new keyspaces before its 
   for (const name of ["late", "demo"]) await addKeyspace(cluster, name);
   const page = (pageToken: string) =>
     cluster.result(connect().keyspaces.listKeyspaces({ pageSize: 1, pageToken }));
+  const named = await cluster.result(connect().keyspaces.listKeyspaces({ names: ["late"] }));
+  expect(named.keyspaces).toMatchObject([{ name: "late" }]);
   const first = await page("");
   expect(first).toMatchObject({ keyspaces: [{ name: "demo" }], staleness: undefined });
   expect(await page(first.nextPageToken)).toMatchObject({

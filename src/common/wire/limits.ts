@@ -15,6 +15,13 @@ export const KEY_BYTES_MAX: number = 4 * 1024;
 export const KEY_EPOCHS_MAX = 128;
 /** Characters of a name: keyspace, node id, zone, client id, import id, label. */
 export const NAME_CHARS_MAX = 64;
+const NAME = new RegExp(`^[\\w.-]{1,${NAME_CHARS_MAX}}$`);
+
+/** Whether a keyspace or a storage node can have this name. */
+export function isName(text: unknown): boolean {
+  return typeof text === "string" && NAME.test(text);
+}
+
 export const ADDRESS_CHARS_MAX = 256;
 export const ADDRESSES_MAX = 8;
 /** Of each kind in one change of members. */

@@ -130,7 +130,10 @@ export class KeyspaceList {
     const isCurrent = isJustRead && list === this.#copy;
     const after = parseNameToken(request.pageToken);
     if (!after.ok) return failed(badPageToken(after.error));
-    const rest = list.keyspaces.filter(({ name }) => name > after.value);
+    const wanted = request.names?.length ? new Set(request.names) : undefined;
+    const rest = list.keyspaces.filter(
+      ({ name }) => name > after.value && wanted?.has(name) !== false,
+    );
     const keyspaces = rest.slice(0, pageLimit(request));
     const last = keyspaces.length < rest.length ? keyspaces.at(-1) : undefined;
     return ok({

@@ -44,6 +44,7 @@ import { warnOfSpan } from "./options/unknown-fields.ts";
 import { VersionGate } from "./calls/version-gate.ts";
 import { type WatchContext, watchFrames, type WatchOptions } from "./watch/watch.ts";
 import { CallWindow } from "./calls/window.ts";
+import { readKeyspace } from "./shards/keyspace-list.ts";
 import { ShardMapCache } from "./shards/map-cache.ts";
 import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
 
@@ -317,14 +318,9 @@ export class Client {
   }
 
   async #groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId> {
-    let pageToken = "";
-    for (;;) {
-      const known = this.#shardMap.groupOf(keyspace);
-      if (known !== undefined) return known;
-      const page = await this.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, options);
-      pageToken = page.nextPageToken;
-      if (pageToken === "" && this.#shardMap.groupOf(keyspace) === undefined) break;
-    }
+    if (this.#shardMap.groupOf(keyspace) === undefined) await readKeyspace(this, keyspace, options);
+    const known = this.#shardMap.groupOf(keyspace);
+    if (known !== undefined) return known;
     throw noSuchKeyspace(keyspace);
   }
 

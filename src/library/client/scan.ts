@@ -17,6 +17,7 @@ import type { CallOptions } from "./calls/call.ts";
 import type { CoordinationError } from "./errors.ts";
 import { localError } from "./errors.ts";
 import type { ClientDirectory, ClientKeyspaces } from "./requests.ts";
+import { readKeyspace } from "./shards/keyspace-list.ts";
 
 /** What to scan. */
 export interface ScanInput {
@@ -86,13 +87,8 @@ async function findKeyspace(
   name: string,
   options: CallOptions,
 ): Promise<KeyspaceRecord> {
-  let pageToken = "";
-  do {
-    const page = await services.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, options);
-    const found = page.keyspaces.find((keyspace) => keyspace.name === name);
-    if (found !== undefined) return found;
-    pageToken = page.nextPageToken;
-  } while (pageToken !== "");
+  const { record } = await readKeyspace(services, name, options);
+  if (record !== undefined) return record;
   throw localError("NOT_FOUND", `there is no keyspace "${name}"; create it first`);
 }
 

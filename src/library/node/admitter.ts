@@ -123,8 +123,8 @@ export class Admitter {
     const { keyspaces, life, moving, seat } = this.#parts;
     const { keyspace, nodeId = seat.nodeId } = claim;
     const isKnown = keyspaces.get(keyspace) !== undefined;
-    // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
-    if (!isKnown && nodeId === seat.nodeId) {
+    // Without the record we cannot hash the key. The other errors do not depend on the key.
+    if (!isKnown && nodeId === seat.nodeId && hasJoined(this.#parts.options, keyspace)) {
       const message = `this node was never granted a range of ${keyspace}; ask the directory`;
       return notReady(message, { cause: "behind" });
     }

@@ -29,14 +29,14 @@ export function withKeyspaces(
 export interface OwnRecords {
   readonly epochs: EpochMemory;
   readonly store: LineageStore | undefined;
-  readonly records: ReadonlyMap<string, KeyspaceRecord>;
+  readonly read: (names: readonly string[]) => Promise<ReadonlyMap<string, KeyspaceRecord>>;
 }
 
 /** Throws a TypeError if the node has stored local data of another keyspace that still exists. */
 export async function checkNoOtherData(
   nodeId: string,
   implied: string,
-  { epochs, records, store }: OwnRecords,
+  { epochs, read, store }: OwnRecords,
 ): Promise<void> {
   const copies = (await store?.copies()) ?? [];
   // A store knows what it has dropped. A high-water mark stays after its range has left.
@@ -45,9 +45,10 @@ export async function checkNoOtherData(
     ...copies.filter(({ isDropped }) => !isDropped).map(({ keyspace }) => keyspace),
     ...markedKeyspaces(epochs).filter((name) => !recorded.has(name)),
   ]);
-  const others = [...stored].filter(
-    (name) => name !== implied && records.get(name)?.dataKind === "local",
-  );
+  stored.delete(implied);
+  if (stored.size === 0) return;
+  const records = await read([...stored]);
+  const others = [...stored].filter((name) => records.get(name)?.dataKind === "local");
   if (others.length === 0) return;
   throw new TypeError(
     `node ${nodeId} names no keyspaces, so it would serve only ${implied}, but it has local data ` +

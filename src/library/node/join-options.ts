@@ -14,12 +14,13 @@ import {
   type SelfReplicatingStore,
 } from "../replication/range-mover.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
-import { isAddress, isName } from "../claim.ts";
+import { isAddress } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import { checkServed, namedKeyspaces } from "../fence/served-keyspaces.ts";
 import { isNodeAddress } from "../http/address.ts";
 import { keyReader, type KeySource } from "../proxy/key/reader.ts";
 import type { DeduplicationLimits } from "./operations.ts";
+import { isName } from "../../common/wire/limits.ts";
 
 const RELEASE_MS = 15_000;
 /** With the wait for `lost` listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */

@@ -9,7 +9,6 @@ import { leaseCall } from "../client/calls/lease-call.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
-import { ITEMS_MAX } from "../../common/wire/limits.ts";
 import type { Host } from "../host.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 
@@ -24,7 +23,7 @@ export class KnownKeyspaces {
   #records: Map<string, KeyspaceRecord>;
   #sizeMax: number;
   /** What the queued read is for. */
-  #wanted: Set<string> | "all" = new Set();
+  #wanted = new Set<string>();
   #lastRead: Promise<void> = Promise.resolve();
   /** `#lastRead` has not been sent yet, so it will reflect whatever is known now. */
   #isQueued = false;
@@ -46,17 +45,15 @@ export class KnownKeyspaces {
     return this.#records.get(name);
   }
 
-  /** Queues a read of one keyspace or of all, or adds to the one that is queued already. */
+  /** Queues a read of one keyspace or of all known ones, or adds to the read that is queued. */
   refresh(name?: string): void {
-    if (name === undefined) this.#wanted = "all";
-    else if (this.#wanted !== "all") this.#wanted.add(name);
+    for (const one of name === undefined ? this.#records.keys() : [name]) this.#wanted.add(one);
     if (this.#isQueued) return;
     this.#isQueued = true;
     this.#lastRead = this.#lastRead.then(() => {
       const wanted = this.#wanted;
       [this.#isQueued, this.#wanted] = [false, new Set()];
-      const isAll =
-        wanted === "all" || wanted.size > ITEMS_MAX || this.#records.size > this.#sizeMax;
+      const isAll = wanted.size === 0 || this.#records.size > this.#sizeMax;
       return this.#read(isAll ? undefined : [...wanted]);
     });
   }

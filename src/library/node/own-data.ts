@@ -49,7 +49,9 @@ export async function openOwnData(
     if (implied !== undefined) {
       const store = await lineageStoreOf(options.mover, data);
       const epochs = options.epochs ?? data;
-      await checkNoOtherData(options.id, implied, { epochs, records, store });
+      const read = (names: readonly string[]): Promise<Records> =>
+        readKeyspaces(host, options, names);
+      await checkNoOtherData(options.id, implied, { epochs, read, store });
     }
     return { data, lineage, records };
   } catch (error) {
@@ -67,12 +69,17 @@ async function lineageOf(
   if (memory === undefined) return undefined;
   const store = await lineageStoreOf(options.mover, data);
   const epochs = options.epochs ?? data;
-  return new NodeLineage({ client, nodeId: options.id, dataUuid, memory, epochs, store });
+  const { id: nodeId, keyspaces } = options;
+  return new NodeLineage({ client, nodeId, keyspaces, dataUuid, memory, epochs, store });
 }
 
-function readKeyspaces({ client, timers }: Host, options: JoinOptions): Promise<Records> {
+function readKeyspaces(
+  { client, timers }: Host,
+  options: JoinOptions,
+  names = namedKeyspaces(options.keyspaces),
+): Promise<Records> {
   const { signal, wait } = options;
   const read = (): Promise<Records> =>
-    despiteLoad(() => keyspacesByName(client, { signal }), { signal, timers, wait });
+    despiteLoad(() => keyspacesByName(client, { names, signal }), { signal, timers, wait });
   return untilAvailable(read, { ...options, timers });
 }

@@ -26,6 +26,7 @@ import type { HttpResult } from "../http/response.ts";
 import { CallerProofs } from "../caller-proof.ts";
 import { fastifyPlugin, httpListener, httpNodeOf } from "../http/listeners.ts";
 import {
+  runOptionsOf,
   warnOfGrpcOptions,
   warnOfHttpOptions,
   warnOfProxyOptions,
@@ -267,9 +268,10 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   run<Value>(
     request: Claim,
     handler: (context: RequestContext) => Value | Promise<Value>,
-    options: RunOptions<Value> & Patience = {},
+    all: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
-    warnOfRunOptions(options, this.#parts.host.log);
+    warnOfRunOptions(all, this.#parts.host.log);
+    const options = runOptionsOf(all, all.forward);
     return asNestedRun([request], options, ([given = request], parent) =>
       this.#path.enter({ claim: given }, options, async (arrivedAtMs) => {
         const claim = checkClaim(given);
@@ -291,8 +293,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     given: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     warnOfRunAllOptions(given, this.#parts.host.log);
-    const { isAbandoned, isPosition, readOnly, repeatable, scope, serial, timeoutMs } = given;
-    const options = { isPosition, readOnly, repeatable, scope, serial, timeoutMs, isAbandoned };
+    const options = runOptionsOf<Value>(given);
     return asNestedRun(requests, options, (nested, parent) =>
       this.#path.enter({ claim: nested[0] }, options, async (arrivedAtMs) => {
         const claims = checkClaims(nested);

@@ -11,7 +11,7 @@ import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Refusal, Suspect } from "../../common/wire/api.ts";
-import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
+import { ageIn, checkClaim, headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Host } from "../host.ts";
 import { callerOf, CHOSEN_HEADER } from "../http/caller.ts";
@@ -32,6 +32,7 @@ import { isPreflight } from "./preflight.ts";
 import { presentRequest, sentHeaders } from "./service/app-request.ts";
 import type { Owner } from "./service/owner.ts";
 import { isWebSocket } from "./upgrade.ts";
+import { isName } from "../../common/wire/limits.ts";
 
 /** A Node server drops or rejects headers after its 1,000th, and ours and the length go last. */
 const HEADERS_MAX = 900;

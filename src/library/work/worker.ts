@@ -8,7 +8,6 @@ import type { Key } from "../../common/base/key.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import type { BoundsDecision, DecideBounds } from "../fence/group/wishes.ts";
 import type { OwnedRange } from "../fence/participant.ts";
-import { isName } from "../claim.ts";
 import type { Host } from "../host.ts";
 import { drainTimesOf } from "../node/join-options.ts";
 import type { LeaveResult } from "../node/ranges/failed-flushes.ts";
@@ -19,6 +18,7 @@ import { partitionOf } from "../partition.ts";
 import { Runs, type RunsParts, type WorkFunction } from "./runs.ts";
 import type { WorkOptions } from "./work-options.ts";
 import { shownError } from "../observe/shown-error.ts";
+import { isName } from "../../common/wire/limits.ts";
 
 /** Returned by `cadastre.work`. */
 export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped"> & IncomingEvents> {

@@ -3,6 +3,7 @@
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
+import { readKeyspace } from "../../../library/client/shards/keyspace-list.ts";
 import { nearMiss } from "../../../common/base/text/near-miss.ts";
 import type { Header, KeyspaceRecord, PartialAnswer } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
@@ -44,6 +45,8 @@ export async function findKeyspace(
   name: string | undefined,
   options: ListOptions,
 ): Promise<KeyspaceRecord> {
+  const found = name === undefined ? undefined : await readKeyspace(client, name, options);
+  if (found?.record !== undefined) return found.record;
   const { keyspaces } = await listAllKeyspaces(client, options);
   const [only, ...others] = keyspaces;
   if (name !== undefined) return keyspaceNamed(keyspaces, name);

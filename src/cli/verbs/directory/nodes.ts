@@ -12,13 +12,14 @@ import type {
 } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import {
+  isName,
   LABEL_VALUE_CHARS_MAX,
   LABELS_MAX,
   NAME_CHARS_MAX,
   SERVED_KEYSPACES_MAX,
 } from "../../../common/wire/limits.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
-import { isName, parseNames } from "./options.ts";
+import { parseNames } from "./options.ts";
 import { joinPartial, unlessRefused } from "./partial.ts";
 
 export interface AllNodes extends PartialAnswer {

@@ -5,17 +5,11 @@ import type { Bytes } from "../../../common/base/bytes.ts";
 import type { Revision } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
 import type { KeyspaceKind } from "../../../common/wire/api.ts";
-import { ITEMS_MAX, NAME_CHARS_MAX } from "../../../common/wire/limits.ts";
+import { isName, ITEMS_MAX, NAME_CHARS_MAX } from "../../../common/wire/limits.ts";
 import { parseWholeNumber } from "../../flags/arguments.ts";
 import { usageError } from "../../messages/failure.ts";
 import { type EitherKind, readKey, readSpan } from "../../render/keys.ts";
 import { type KeyArgument, withTidbKey, withTidbSpan } from "./tidb-keys.ts";
-
-const NAME = /^[A-Za-z0-9_.-]+$/;
-
-export function isName(text: string): boolean {
-  return NAME.test(text) && text.length <= NAME_CHARS_MAX;
-}
 
 /** A keyspace's or storage node's name. */
 export function parseName(text: string): string {

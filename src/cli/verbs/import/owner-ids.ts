@@ -3,8 +3,7 @@
 import { optionText } from "../../../common/base/text/command-line.ts";
 import { type ImportedMap, nodeNamesOf, withError } from "../../importers/imported-map.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
-import { NAME_CHARS_MAX, REPLICAS_MAX } from "../../../common/wire/limits.ts";
-import { isName } from "../directory/options.ts";
+import { isName, NAME_CHARS_MAX, REPLICAS_MAX } from "../../../common/wire/limits.ts";
 import { CliError } from "../../messages/failure.ts";
 import { countText } from "../../render/table.ts";
 

@@ -27,7 +27,8 @@ export function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeys
   const name = routing.keyspace;
   return start.register(signal, async (waiting) => {
     const read = async (): Promise<KeyspaceRecord | undefined> => {
-      const records = await untilAvailable(() => keyspacesByName(cadastre.client, { signal }), {
+      const only = { names: [name], signal };
+      const records = await untilAvailable(() => keyspacesByName(cadastre.client, only), {
         ...waiting,
         timers: systemTimers,
       });

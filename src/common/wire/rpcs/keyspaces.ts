@@ -332,7 +332,7 @@ export interface ListKeyspacesRequest extends PageRequest, PartialRequest {
   readonly skipCounts?: boolean | undefined;
   /** Asks which of these names are gone. Routers and servers before 0.4.0 ignore it. */
   readonly checkNames?: readonly string[] | undefined;
-  /** Only these are wanted, at most 1,000. Routers and older servers list the others too. */
+  /** Only these are wanted, at most 1,000. Older routers and servers list the others too. */
   readonly names?: readonly string[] | undefined;
 }
 

@@ -10,6 +10,7 @@ import type { CallOptions } from "../calls/call.ts";
 import { hasOutgrown, readDepartures } from "../departed-nodes.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
 import { DELAYS, Retry } from "../retry.ts";
+import { readKeyspace } from "../shards/keyspace-list.ts";
 import { sleep } from "../wait.ts";
 import { feed } from "./feed.ts";
 import type { Knowledge, RoutingWorld } from "./knowledge.ts";
@@ -218,13 +219,8 @@ export async function readTerms(
   keyspace: string,
   limits: CallOptions,
 ): Promise<Terms & KeyspaceRecord> {
-  let pageToken = "";
-  do {
-    const page = await client.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, limits);
-    const found = page.keyspaces.find(({ name }) => name === keyspace);
-    if (found !== undefined) return { ...found, clusterId: page.header.clusterId };
-    pageToken = page.nextPageToken;
-  } while (pageToken !== "");
+  const { header, record } = await readKeyspace(client, keyspace, limits);
+  if (record !== undefined) return { ...record, clusterId: header.clusterId };
   throw noSuchKeyspace(keyspace);
 }
 

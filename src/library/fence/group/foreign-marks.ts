@@ -29,7 +29,7 @@ export async function dropForeignMarks(
   keyspaces: readonly string[],
   options: CallOptions,
 ): Promise<void> {
-  const records = await keyspacesByName(client, options);
+  const records = await keyspacesByName(client, { ...options, names: keyspaces });
   const empty = keyspaces.filter((name) => records.get(name)?.dataKind === "none");
   if (client.clusterId !== undefined) await origins?.dropForeign(empty, client.clusterId);
 }

@@ -7,6 +7,7 @@
 import type { Bytes } from "../../../common/base/bytes.ts";
 import type { Key } from "../../../common/base/key.ts";
 import { asCoordinationError } from "../../client/errors.ts";
+import { ITEMS_MAX } from "../../../common/wire/limits.ts";
 import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import { type HashFunction, positionOf } from "../../../common/keys/position.ts";
@@ -27,7 +28,8 @@ export class KeyPositions {
   /** By keyspace name. A keyspace that was deleted and created again has a higher one. */
   readonly #epochFloors = new Map<string, number>();
   readonly #waker = new Waker();
-  #isReadWanted = false;
+  /** The keyspaces whose records are to be read. */
+  readonly #wanted = new Set<string>();
 
   constructor(context: PositionsContext) {
     this.#with = context;
@@ -71,7 +73,7 @@ export class KeyPositions {
   async run(): Promise<void> {
     const { stopped, timers } = this.#with;
     while (!stopped.aborted) {
-      if (this.#isReadWanted) await sleep(timers, await this.#read(), stopped);
+      if (this.#wanted.size > 0) await sleep(timers, await this.#read(), stopped);
       else await this.#waker.pause(timers, undefined, stopped);
     }
   }
@@ -82,7 +84,8 @@ export class KeyPositions {
       const stated = keeper.durations.get(keyspace)?.hashFunction;
       if (stated !== undefined) return stated;
     }
-    this.#isReadWanted = true;
+    // The names come from requests, so there can be any number. Beyond this, all are read.
+    if (this.#wanted.size <= ITEMS_MAX) this.#wanted.add(keyspace);
     this.#waker.wake();
     return undefined;
   }
@@ -90,9 +93,10 @@ export class KeyPositions {
   /** Returns the time until the next read may start. After a failure, the next key asks again. */
   async #read(): Promise<number> {
     const { client, stopped: signal } = this.#with;
-    this.#isReadWanted = false;
+    const names = [...this.#wanted];
+    this.#wanted.clear();
     try {
-      for (const [name, { hashFunction }] of await keyspacesByName(client, { signal }))
+      for (const [name, { hashFunction }] of await keyspacesByName(client, { names, signal }))
         this.#functions.set(name, hashFunction ?? "given");
       return READ_INTERVAL_MS;
     } catch (error) {

@@ -33,9 +33,9 @@ export class KeyspaceKinds {
     this.#client = client;
   }
 
-  /** Returns the names of the cluster's keyspaces with local data. */
-  async readAll(signal: AbortSignal | undefined): Promise<ReadonlySet<string>> {
-    const records = await keyspacesByName(this.#client, { signal });
+  /** Returns which of these keyspaces have local data. Without names, it reads all. */
+  async readLocal(names: readonly string[], signal?: AbortSignal): Promise<ReadonlySet<string>> {
+    const records = await keyspacesByName(this.#client, { names, signal });
     this.#kinds.clear();
     const local = new Set<string>();
     for (const [keyspace, record] of records) {

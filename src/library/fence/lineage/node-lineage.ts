@@ -14,6 +14,7 @@ import type { Timers } from "../../client/ports.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
 import type { EventRange } from "../seat-events.ts";
+import { namedKeyspaces, type ServedKeyspaces } from "../served-keyspaces.ts";
 import {
   earlierLayout,
   type Granted,
@@ -45,6 +46,7 @@ export interface LineageParts {
   readonly client: Client;
   readonly nodeId: string;
   readonly dataUuid: string;
+  readonly keyspaces?: ServedKeyspaces | undefined;
   readonly memory: LineageMemory;
   readonly epochs: EpochMemory;
   readonly store?: LineageStore | undefined;
@@ -68,7 +70,7 @@ export class NodeLineage {
   /** One in which the node is known to have local data. */
   #localKeyspace: string | undefined;
   readonly #kinds: KeyspaceKinds;
-  /** The keyspaces with local data that the cluster had when the node last showed its epochs. */
+  /** Those of the node's keyspaces that had local data when it last showed its epochs. */
   #localNames: ReadonlySet<string> = new Set();
   /** By keyspace name: a stored grant whose layout is not recorded yet. */
   readonly #granted = new Map<string, Granted>();
@@ -173,7 +175,9 @@ export class NodeLineage {
     hasLineage: boolean,
     signal: AbortSignal | undefined,
   ): Promise<readonly api.KeyEpoch[]> {
-    this.#localNames = await this.#kinds.readAll(signal);
+    const served = namedKeyspaces(this.#with.keyspaces);
+    const own = [...served, ...markedKeyspaces(this.#with.epochs), ...this.#record.unproven];
+    this.#localNames = await this.#kinds.readLocal(served.length > 0 ? own : [], signal);
     const { unproven } = this.#record;
     const counts = (name: string): boolean =>
       this.#localNames.has(name) && (hasLineage || unproven.includes(name));
