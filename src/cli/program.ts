@@ -4,7 +4,7 @@ import { styleText } from "node:util";
 import { Command, CommanderError, Option } from "commander";
 import { printableLine } from "../common/base/text/printable.ts";
 import { EXIT } from "../common/wire/errors.ts";
-import { parseDurationMs, parseEndpoints } from "./flags/arguments.ts";
+import { parseWaitMs, parseEndpoints } from "./flags/arguments.ts";
 import {
   toJsonText,
   type Answer,
@@ -97,8 +97,8 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
     )
     .addOption(
       new Option("--timeout <duration>", "how long to wait for a response, such as 500ms or 5s")
-        .argParser(parseDurationMs)
-        .default(parseDurationMs(DEFAULT_TIMEOUT), DEFAULT_TIMEOUT),
+        .argParser(parseWaitMs)
+        .default(parseWaitMs(DEFAULT_TIMEOUT), DEFAULT_TIMEOUT),
     )
     .option("--credentials <file>", "use TLS with this NAME.creds (default: CADASTRE_CREDENTIALS)")
     .option("--tls-ca <file>", "use TLS and trust this CA (default: CADASTRE_TLS_CA)")
@@ -167,7 +167,7 @@ class Run implements CliContext {
     this.#options = {
       output: asksForJson(argv) ? "json" : "table",
       endpoints: undefined,
-      timeoutMs: parseDurationMs(DEFAULT_TIMEOUT),
+      timeoutMs: parseWaitMs(DEFAULT_TIMEOUT),
       color: colorOf(world, !argv.includes("--no-color")),
     };
   }
@@ -190,7 +190,7 @@ class Run implements CliContext {
       tlsKey: raw.tlsKey,
       tlsMode: raw.tlsMode,
       tokenFile: raw.tokenFile,
-      timeoutMs: raw.timeout ?? parseDurationMs(DEFAULT_TIMEOUT),
+      timeoutMs: raw.timeout ?? parseWaitMs(DEFAULT_TIMEOUT),
       color: colorOf(this.#world, raw.color !== false),
     };
   }

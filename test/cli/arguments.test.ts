@@ -5,6 +5,7 @@ import {
   parseEndpoints,
   parsePort,
   parseServerId,
+  parseWaitMs,
 } from "../../src/cli/flags/arguments.ts";
 
 test.each([
@@ -12,12 +13,18 @@ test.each([
   ["5s", 5_000],
   ["1.5m", 90_000],
   ["2h", 7_200_000],
+  ["2d", 172_800_000],
 ])("%s is %d ms", (text, ms) => {
   expect(parseDurationMs(text)).toBe(ms);
 });
 
-test.each(["", "5", "0s", "-1s", "1d", "s", "1e3s", "0.0001ms"])("%j is no duration", (text) => {
+test.each(["", "5", "0s", "-1s", "1w", "s", "1e3s", "0.0001ms"])("%j is no duration", (text) => {
   expect(() => parseDurationMs(text)).toThrow("Give a duration");
+});
+
+test("a wait is no longer than a timer can count", () => {
+  expect(parseWaitMs("24d")).toBeLessThan(2 ** 31);
+  expect(() => parseWaitMs("25d")).toThrow("Give at most 24d.");
 });
 
 test("endpoints are host:port, with commas", () => {

@@ -2,19 +2,31 @@
 // value, so that the message names the option.
 import { InvalidArgumentError } from "commander";
 
-const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
-const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/;
+const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
+/** Node fires a timer of more than 24.8 days at once. */
+const WAIT_DAYS_MAX = 24;
 const SRV_NAME = /^srv:[\w.-]+$/;
 const PORT_MAX = 65_535;
 
-/** "500ms", "5s", "1.5m", "2h" in milliseconds, whole and above zero. */
-export function parseDurationMs(text: string): number {
+/** "500ms", "5s", "1.5m", "2h" or "7d" in whole milliseconds. Any other text gives NaN. */
+export function readDurationMs(text: string): number {
   const [, amount, unit] = DURATION.exec(text) ?? [];
-  const ms = Math.round(Number(amount) * (unit === undefined ? Number.NaN : unitMs(unit)));
-  if (!Number.isSafeInteger(ms) || ms <= 0) {
-    throw new InvalidArgumentError("Give a duration above zero, for example 500ms, 5s or 2m.");
-  }
-  return ms;
+  return Math.round(Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS]);
+}
+
+/** A duration above zero. The caller sets the upper limit. */
+export function parseDurationMs(text: string): number {
+  const ms = readDurationMs(text);
+  if (Number.isSafeInteger(ms) && ms > 0) return ms;
+  throw new InvalidArgumentError("Give a duration above zero, for example 500ms, 5s or 2m.");
+}
+
+/** A duration that the command itself waits for. */
+export function parseWaitMs(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms <= WAIT_DAYS_MAX * UNIT_MS.d) return ms;
+  throw new InvalidArgumentError(`Give at most ${WAIT_DAYS_MAX}d.`);
 }
 
 /** "host:port,host:port" as a list; "srv:NAME" stands for the servers of that name in the DNS. */
@@ -63,8 +75,4 @@ function isHostPort(text: string): boolean {
 
 function bracketHint(text: string): string {
   return /^[\da-f]*:[\da-f]*:/i.test(text) ? " An IPv6 host needs brackets, as in [::1]:80." : "";
-}
-
-function unitMs(unit: string): number {
-  return unit in UNIT_MS ? UNIT_MS[unit as keyof typeof UNIT_MS] : Number.NaN;
 }

@@ -69,7 +69,7 @@ export function balancerCommand(world: VerbWorld): CommandModule {
 function parsePause(text: string): number {
   const ms = parseDurationMs(text);
   if (ms > 0 && ms <= PAUSE_MS_MAX) return ms;
-  throw new InvalidArgumentError("Give at most 168h.");
+  throw new InvalidArgumentError("Give at most 7d.");
 }
 
 async function setPause(world: VerbWorld, context: CliContext, durationMs: number): Promise<void> {

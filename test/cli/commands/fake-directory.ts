@@ -236,12 +236,7 @@ export class FakeDirectory {
           const keyspaces = [...this.keyspaces.values()].map((one) => this.#counted(one));
           return ok({ header: this.header(), keyspaces, nextPageToken: "" });
         }),
-        defineRanges: noted("defineRanges", ({ keyspace, splitKeys }) => {
-          const starts = [EMPTY_BYTES, ...splitKeys];
-          const rows = starts.map((startKey) => ({ startKey, intendedNodeId: undefined }));
-          this.#setRanges(keyspace, rows);
-          return ok({ header: this.header(), rangeCount: rows.length, replayed: false });
-        }),
+        defineRanges: noted("defineRanges", () => NOT_HERE),
         stageImport: noted("stageImport", (request) => this.#stage(request)),
         commitImport: noted("commitImport", (request) => this.#commit(request)),
         abortImport: (request) => {
@@ -300,6 +295,7 @@ export class FakeDirectory {
       clusterName: "test",
       storeUuid: "store-1",
       productVersion: "0.1.0",
+      clusterVersion: 2,
       uptimeMs: 65_000,
       servers: [
         { serverId, grpcAddress: "s1:1", peerAddress: "", httpAddress: "", reachable: true },
@@ -449,7 +445,12 @@ export class FakeDirectory {
       return failed(refusal("ALREADY_EXISTS", `keyspace ${request.name} exists`));
     }
     this.addKeyspace(request.name, [], request.kind);
-    const { requestId: _requestId, ...settings } = request;
+    const { requestId: _requestId, splitKeys = [], ...settings } = request;
+    const starts = [EMPTY_BYTES, ...splitKeys];
+    this.#setRanges(
+      request.name,
+      starts.map((startKey) => ({ startKey, intendedNodeId: undefined })),
+    );
     const made = this.keyspaces.get(request.name);
     if (made === undefined) throw new Error("a keyspace was not made");
     this.keyspaces.set(request.name, { ...made, ...settings });

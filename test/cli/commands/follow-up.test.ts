@@ -77,7 +77,6 @@ test.each([
   ["shard split --keyspace map --at m", "splitShard", "has begun"],
   ["node undrain a", "drainNode", "a is undrained"],
   ["split RANGE --token --at 9000000000000000000 --now", "splitRange", "is split"],
-  ["keyspace create new --split-at m", "createKeyspace", "was created with one range"],
   ["keyspace update kv --balance-by load --lease 9s", "updateBalancing", "balancing is updated"],
   ["balancer spread --keyspace map --span a..c --to a,b", "splitRange", "partly spread"],
 ])("%s says what it has done when the cluster stays away", async (line, rpc, done) => {

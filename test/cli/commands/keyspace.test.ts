@@ -121,22 +121,19 @@ test("boundaries come from a file, a line each", async () => {
   expect(startsOf(fake, "demo")).toEqual(["", "00ff", "67"]);
 });
 
-test("when the boundaries failed, the same command sets them later; other settings conflict", async () => {
+test("a creation whose answer is lost leaves the whole keyspace", async () => {
   const fake = new FakeDirectory();
-  const { defineRanges } = fake.services.keyspaces;
-  const error = refusal("DENIED", "not today");
-  fake.services.keyspaces.defineRanges = () => Promise.resolve(failed(error));
-  const create = ["keyspace", "create", "demo", "--split-at", "g"];
+  const { createKeyspace } = fake.services.keyspaces;
+  fake.services.keyspaces.createKeyspace = async (...given) => {
+    await createKeyspace(...given);
+    return failed(refusal("DENIED", "the command ends here"));
+  };
+  const create = ["keyspace", "create", "demo", "--kind", "hash", "--partitions", "200"];
   expect((await runVerb(fake, create)).exit).toBe(6);
-  expect(startsOf(fake, "demo")).toEqual([""]);
-  fake.services.keyspaces.defineRanges = defineRanges;
-  expect((await runVerb(fake, create)).exit).toBe(0);
-  expect(startsOf(fake, "demo")).toEqual(["", "67"]);
+  expect(startsOf(fake, "demo")).toHaveLength(200);
+  fake.services.keyspaces.createKeyspace = createKeyspace;
   expect((await runVerb(fake, create)).exit).toBe(4);
-  const fresh = new FakeDirectory();
-  fresh.addKeyspace("demo");
-  expect((await runVerb(fresh, [...create, "--lease", "30s"])).exit).toBe(4);
-  expect((await runVerb(fresh, ["keyspace", "create", "demo"])).exit).toBe(4);
+  expect((await runVerb(fake, [...create, "--if-not-exists"])).exit).toBe(0);
 });
 
 test("the list shows leases and how much is unowned", async () => {
@@ -187,12 +184,10 @@ test.each([
   expect((await create("-o json", 3)).json()).toMatchObject({ keyspace: { rangeCount: "64" } });
 });
 
-test("--if-not-exists finishes an interrupted creation, unless a range was granted", async () => {
+test("--if-not-exists leaves a keyspace of one range as it is", async () => {
   const fake = new FakeDirectory();
   await runVerb(fake, ["keyspace", "create", "kv"]);
   const create = ["keyspace", "create", "kv", "--if-not-exists", "--split-at", "m"];
-  const defineRanges = () => Promise.resolve(failed(refusal("ALREADY_GRANTED", "granted")));
-  const granted = { ...fake.services, keyspaces: { ...fake.services.keyspaces, defineRanges } };
-  expect((await runVerb(fake, create, { servers: { "s1:1": granted } })).out).toContain("exists");
-  expect((await runVerb(fake, create)).out).toContain("Created keyspace kv: 2 ranges");
+  expect((await runVerb(fake, create)).out).toContain("exists; nothing was changed");
+  expect(startsOf(fake, "kv")).toEqual([""]);
 });

@@ -32,7 +32,7 @@ test("the screen of a healthy server", async () => {
   expect(run.out).toBe(
     [
       "healthy: 1 of 1 server answers; it cannot lose another server",
-      "cluster test (c1), version 0.1.0, cluster version 1",
+      "cluster test (c1), version 0.1.0, cluster version 2",
       "",
       "GROUP    LEADER    TERM  COMMIT  APPLIED  REPLICAS",
       "0 root   server 1     3     102      102  1 of 1, quorum 1",

@@ -6,7 +6,7 @@ import type { ClientDirectory } from "../../../library/client/requests.ts";
 import { spansEqual } from "../../../common/base/span.ts";
 import type { BoundsAnswer, Descriptor, RangeRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
-import { parseDurationMs } from "../../flags/arguments.ts";
+import { parseWaitMs } from "../../flags/arguments.ts";
 import type { CliContext } from "../../context.ts";
 import { CliError } from "../../messages/failure.ts";
 import { afterChange, poll } from "../../messages/follow-up.ts";
@@ -30,8 +30,8 @@ export function addBoundsOptions(command: Command): Command {
   return command
     .addOption(
       new Option("--wait <duration>", "how long to wait for the owner's answer")
-        .argParser(parseDurationMs)
-        .default(parseDurationMs(WAIT_DEFAULT), WAIT_DEFAULT),
+        .argParser(parseWaitMs)
+        .default(parseWaitMs(WAIT_DEFAULT), WAIT_DEFAULT),
     )
     .option("--now", "do not ask the owner")
     .addOption(reasonOption());

@@ -181,7 +181,7 @@ function addWords(text: string, before: readonly string[] = []): readonly string
 }
 
 function parseLife(text: string): number {
-  const ms = /^\d+d$/.test(text) ? Number(text.slice(0, -1)) * DAY_MS : parseDurationMs(text);
+  const ms = parseDurationMs(text);
   if (ms >= 1_000 && ms <= VALID_DAYS_MAX * DAY_MS) return ms;
   throw new InvalidArgumentError(`Give a lifetime from 1s to ${VALID_DAYS_MAX}d.`);
 }

@@ -2,12 +2,7 @@
 // client. For seeing leases and epochs at work; the code to copy is in src/cli/demo.
 import path from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import {
-  parseAddress,
-  parseDurationMs,
-  parsePort,
-  parseWholeNumber,
-} from "../../flags/arguments.ts";
+import { parseAddress, parseWaitMs, parsePort, parseWholeNumber } from "../../flags/arguments.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import type { LoadFlags } from "./load.ts";
 import type { TourOptions } from "./tour/run-tour.ts";
@@ -217,7 +212,7 @@ function registerGet(demo: Command, world: VerbWorld, context: CliContext): void
 function registerLoad(demo: Command, world: VerbWorld, context: CliContext): void {
   const between = (min: number, max: number) => (text: string) =>
     parseWholeNumber(text, { min, max, what: "a number" });
-  const duration = new Option("--duration <time>", "how long to run").argParser(parseDurationMs);
+  const duration = new Option("--duration <time>", "how long to run").argParser(parseWaitMs);
   const load = demo
     .command("load")
     .description("Generate reads and writes through the owners (exit 5: some did not complete).")

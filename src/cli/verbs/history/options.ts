@@ -2,14 +2,8 @@
 // the past.
 import { InvalidArgumentError, Option } from "commander";
 import { WHY_CHARS_MAX } from "../../../common/wire/limits.ts";
+import { readDurationMs } from "../../flags/arguments.ts";
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\d)$/;
 
 export function reasonOption(): Option {
@@ -22,9 +16,8 @@ export function reasonOption(): Option {
 
 /** Unix time in ms. The zone is required, because a guessed one would name the wrong owner. */
 export function parsePastTime(text: string, nowMs: number): number {
-  const [, count, unit = ""] = /^(\d+(?:\.\d+)?)(ms|[smhd])(?: ago)?$/.exec(text) ?? [];
-  const timeMs =
-    count === undefined ? isoTimeMs(text) : nowMs - Number(count) * (UNIT_MS[unit] ?? 0);
+  const agoMs = readDurationMs(text.replace(/ ago$/, ""));
+  const timeMs = Number.isNaN(agoMs) ? isoTimeMs(text) : nowMs - agoMs;
   if (timeMs > nowMs) throw new InvalidArgumentError("That is in the future. Give a past time.");
   if (!Number.isNaN(timeMs)) return Math.max(1, Math.floor(timeMs));
   throw new InvalidArgumentError(

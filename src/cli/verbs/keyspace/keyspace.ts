@@ -1,28 +1,24 @@
-// `cadastre keyspace create | update | list`. Creating a manual keyspace with boundaries is two
-// steps of the directory; repeating the command after a failure between them does the second one.
+// `cadastre keyspace create | update | list`. A keyspace is created with all its ranges in one
+// call, so a command that is cut short leaves either the whole keyspace or none.
 import { type Command, Option } from "commander";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { chosenSettings, givenSettings } from "../../../common/base/keyspace-settings.ts";
-import type { CallOptions } from "../../../library/client/calls/call.ts";
-import type { Client } from "../../../library/client/client.ts";
-import { CoordinationError } from "../../../library/client/errors.ts";
 import { partitionBounds, PARTITIONS_MAX } from "../../../common/keys/partitions.ts";
 import { type HashFunction, isHashed } from "../../../common/keys/position.ts";
 import type {
   CreateKeyspaceRequest,
   DataKind,
   KeyspaceKind,
-  KeyspaceRecord,
   LeaseMode,
 } from "../../../common/wire/api.ts";
 import { LEASE_MS_DEFAULT, RENEW_MS_MIN, renewMsMax } from "../../../common/wire/limits.ts";
 import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
-import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
+import { findKeyspace } from "../directory/keyspaces.ts";
 import { failureOf, usageError } from "../../messages/failure.ts";
-import { afterChange, failedAfter } from "../../messages/follow-up.ts";
+import { failedAfter } from "../../messages/follow-up.ts";
 import { acceptExisting, type GivenOptions, givenOptions } from "./existing.ts";
 import { parseLease } from "./lease-options.ts";
 import { listKeyspaces } from "./list.ts";
@@ -269,9 +265,7 @@ async function createUnlessPresent(
   try {
     return await createKeyspace(world, context, name, options);
   } catch (error) {
-    const { reason } = failureOf(error);
-    // A keyspace that was merged into one range looks unfinished, but refuses new boundaries.
-    const exists = reason === "ALREADY_EXISTS" || reason === "ALREADY_GRANTED";
+    const exists = failureOf(error).reason === "ALREADY_EXISTS";
     if (!exists || options.ifNotExists !== true) copies.inFlagWords(error);
   }
   await acceptExisting(world, context, name, given);
@@ -288,20 +282,9 @@ async function createKeyspace(
   if (settings.kind === "range")
     await confirmParting({ context, world }, settings, splitKeys, options);
   await withConnection(world, context, async ({ client }, call) => {
-    // The ranges of an auto keyspace are granted at once, so it is created with all of them.
-    const isAuto = settings.placement === "auto";
-    const keyspace = isAuto
-      ? (await client.keyspaces.createKeyspace({ ...settings, splitKeys }, call)).keyspace
-      : await createOrResume(client, settings, splitKeys.length > 0, call);
+    const { keyspace } = await client.keyspaces.createKeyspace({ ...settings, splitKeys }, call);
     // Not the count in the answer: that server may not have applied the first range yet.
-    let rangeCount = splitKeys.length + 1;
-    if (!isAuto && splitKeys.length > 0) {
-      const defined = await afterChange(
-        `keyspace ${name} was created with one range`,
-        client.keyspaces.defineRanges({ keyspace: name, splitKeys }, call),
-      );
-      ({ rangeCount } = defined);
-    }
+    const rangeCount = splitKeys.length + 1;
     const made = { ...keyspace, rangeCount, unownedCount: rangeCount };
     context.print({
       json: () => ({ keyspace: keyspaceJson(made) }),
@@ -310,7 +293,7 @@ async function createKeyspace(
         `${durationToText(made.leaseDurationMs)} renewed every ` +
         `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, ` +
         [`data ${copies.dataText(made)}`, tenantsText(made) ?? []].flat().join(", ") +
-        (isAuto ? `, placement ${placementText(made)}` : "") +
+        (made.placement === "auto" ? `, placement ${placementText(made)}` : "") +
         (made.balanceBy === "load" ? `, ${balancing.balancingText(made)}.` : "."),
     });
     for (const line of nextSteps(made)) context.note(line);
@@ -371,30 +354,4 @@ function splitKeysOf(settings: Settings, options: CreateOptions, context: CliCon
   }
   const count = options.partitions ?? (isHashed(hashFunction) ? PARTITIONS_DEFAULT : 1);
   return partitionBounds(hashFunction, count);
-}
-
-/** If it exists with these settings and only its boundaries are still to set, goes on with it. */
-async function createOrResume(
-  client: Client,
-  settings: Settings,
-  hasSplitKeys: boolean,
-  call: CallOptions,
-): Promise<KeyspaceRecord> {
-  try {
-    const { keyspace } = await client.keyspaces.createKeyspace(settings, call);
-    return keyspace;
-  } catch (error) {
-    const exists = error instanceof CoordinationError && error.reason === "ALREADY_EXISTS";
-    if (!exists || !hasSplitKeys) throw error;
-    const { keyspaces } = await listAllKeyspaces(client, { ...call, withCounts: true });
-    const found = keyspaces.find(({ name, uncounted }) => name === settings.name && !uncounted);
-    if (found === undefined || found.rangeCount > 1 || !hasSettings(found, settings)) throw error;
-    return found;
-  }
-}
-
-function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
-  if (keyspace.placement === "auto" || keyspace.replicas !== settings.replicas) return false;
-  const found = { ...keyspace, shard: keyspace.group, minInSync: keyspace.minInSync ?? 1 };
-  return Object.entries(settings).every(([key, value]) => found[key as keyof Settings] === value);
 }

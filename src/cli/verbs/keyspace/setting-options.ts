@@ -8,7 +8,7 @@ import {
   type OptionalSettings,
   type Setting,
 } from "../../../common/base/keyspace-settings.ts";
-import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
+import { parseDurationMs, readDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
 import { durationToText } from "../../render/duration.ts";
 import { gatherPairs } from "../directory/options.ts";
 import { parseSize } from "../move/sizes.ts";
@@ -49,7 +49,7 @@ function parseCharacter(text: string): string {
 }
 
 function parseDelay(text: string, maxMs: number): number {
-  const ms = /^0(ms|s|m|h)?$/.test(text) ? 0 : parseDurationMs(text);
+  const ms = text === "0" || readDurationMs(text) === 0 ? 0 : parseDurationMs(text);
   if (ms <= maxMs) return ms;
   throw new InvalidArgumentError(`Give at most ${durationToText(maxMs)}.`);
 }

@@ -5,7 +5,7 @@ import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type { CheckFinding, NodeCheck } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
-import { parseDurationMs } from "../../flags/arguments.ts";
+import { parseWaitMs } from "../../flags/arguments.ts";
 import type { CliContext } from "../../context.ts";
 import { KeyspaceKinds, type KindOf } from "../directory/keyspace-kinds.ts";
 import { addExamples } from "../../messages/help.ts";
@@ -71,7 +71,7 @@ export function registerCheck(range: Command, context: CliContext, world: VerbWo
     .option(
       "--wait <duration>",
       "how long to wait for the nodes (default: --timeout, or 1h with --data)",
-      parseDurationMs,
+      parseWaitMs,
     )
     .action((options: CheckOptions) => checkRanges(world, context, options));
   addExamples(command, [
