@@ -41,7 +41,7 @@ test("keys that are not UTF-8 stay distinct, as strings and as operations", asyn
 test.each<[string, Partial<Claim>]>([
   ["WRONG_NODE", { nodeId: "b" }],
   ["WRONG_NODE", { nodeId: "b", keyspace: "other" }],
-  ["TRANSIENT", { keyspace: "other" }],
+  ["NOT_OWNER", { keyspace: "other" }],
   ["STALE_EPOCH", { epoch: 1 }],
   ["INVALID", { epoch: Number.NaN }],
   ["INVALID", { keyspace: "no spaces" }],
@@ -53,6 +53,12 @@ test.each<[string, Partial<Claim>]>([
   const counted = counter();
   expect(await node.run(await world.claim(fields), counted.run)).toMatchObject(refused(reason));
   expect(counted.runs).toBe(0);
+});
+
+test("a node that may serve a keyspace, and does not know it yet, asks for a retry", async () => {
+  const { world, node } = await World.withNode({ keyspaces: "all", dataDir: "a" });
+  const claim = await world.claim({ keyspace: "other" });
+  expect(await node.run(claim, () => 1)).toMatchObject(refused("TRANSIENT"));
 });
 
 test("attempts of one operation share a run, whether they overlap or follow it", async () => {

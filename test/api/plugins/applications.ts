@@ -88,7 +88,8 @@ export function expressWithPlugins(server: http.Server, place: Place, own?: expr
 const post = (type: string, body: string) => {
   return { method: "POST", headers: { "content-type": type }, body };
 };
-const FILE = `--x\r\ncontent-disposition: form-data; name="f"; filename="f"\r\n\r\n${LARGE}\r\n--x--\r\n`;
+const DISPOSITION = 'form-data; name="f"; filename="f"';
+const FILE = `--x\r\ncontent-disposition: ${DISPOSITION}\r\n\r\n${LARGE}\r\n--x--\r\n`;
 
 export const REQUESTS: Record<string, [path: string, options?: object]> = {
   "a large response": ["/t/apple/large"],

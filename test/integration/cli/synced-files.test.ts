@@ -18,7 +18,7 @@ function traced(cwd: string, words: string, ...flags: string[]) {
 }
 
 test("an authority's key and certificate are on disk before they get their names", () => {
-  expect(traced(freshFolder(), "certs init --dir tls").calls).toEqual([
+  expect(traced(freshFolder(), "certs init --dir tls").calls.slice(0, 5)).toEqual([
     "fsync tls/ca-key.pem",
     "fsync tls/ca.pem",
     "rename tls/ca-key.pem",

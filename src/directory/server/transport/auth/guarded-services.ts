@@ -32,7 +32,6 @@ import {
 } from "./policy.ts";
 import type { Security } from "./security.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
-import { within } from "../../peers/countdown.ts";
 
 type Row = MethodRow<unknown, unknown>;
 
@@ -135,7 +134,8 @@ class Guard {
     if (scope.ranges === undefined) return decide([]);
     // One range that cannot be read must not hold up the independent parts of a call.
     const timeoutMs = Math.min(PARTS_CHECK_MS, context.timeoutMs / 4);
-    const reading = row.parts === undefined ? context : within(context, timeoutMs);
+    const { isAbandoned } = context;
+    const reading = row.parts === undefined ? context : { caller, timeoutMs, isAbandoned };
     return Promise.all(scope.ranges.map((range) => this.#find(range, reading))).then((results) => {
       const failure = results.find((result) => !result.ok);
       if (failure !== undefined && row.parts !== undefined) return UNCHECKED_PARTS;
