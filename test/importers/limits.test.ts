@@ -47,8 +47,8 @@ test.each(MAP_FORMATS)("%s stops reading an endless line, and endless nonsense",
   }
 });
 
-// A pattern that backtracks takes minutes here, and so runs into the test's timeout.
-test("lines of bars before a listing are skipped as titles", () => {
+// This takes milliseconds, and a minute with a pattern that backtracks.
+test("lines of bars before a listing are skipped as titles", { timeout: 10_000 }, () => {
   const bars = `${"|".repeat(1_000)}\n`.repeat(199);
   const map = importMap("tikv-regions", `${bars}[{"id":1,"start_key":"","end_key":""}]`);
   expect([isImportable(map), kindsOf(map, "warning")]).toEqual([
