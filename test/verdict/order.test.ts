@@ -1,7 +1,10 @@
 // The order of the list of problems, and the cause that a headline takes from it.
 import { expect, test } from "vitest";
-import { leadingCause } from "../../src/common/base/verdict.ts";
-import { type ProblemKind, problemsOf } from "../../src/directory/verdict/problems.ts";
+import {
+  headlineCause,
+  type ProblemKind,
+  problemsOf,
+} from "../../src/directory/verdict/problems.ts";
 
 function listOf(...kinds: ProblemKind[]) {
   return problemsOf(kinds.map((kind, at) => ({ kind, subject: String(at), cause: "" })));
@@ -14,11 +17,22 @@ test.each<[ProblemKind[], string | undefined]>([
   [["writesRefused", "copiesMissing", "nodeDown"], "node 2 is down"],
   [["rangesUnowned", "nodeDown", "storeFails"], "the store of 2 fails"],
 ])("the headline for %j is %s", (kinds, cause) => {
-  expect(leadingCause(listOf(...kinds))).toBe(cause);
+  expect(headlineCause(listOf(...kinds))).toBe(cause);
 });
 
 test("many dead nodes do not push their effects out of a list that is cut short", () => {
   const problems = listOf(...Array<ProblemKind>(2_000).fill("nodeDown"), "rangesUnowned");
   expect(problems.findIndex(({ kind }) => kind === "rangesUnowned")).toBe(5);
   expect(problems).toHaveLength(2_001);
+});
+
+test("a lost quorum or leader comes first, and then causes come before their effects", () => {
+  const problems = listOf("rangesUnowned", "serverDown", "noLeader", "diskHung", "noQuorum");
+  expect(problems.map(({ kind }) => kind)).toEqual([
+    "noQuorum",
+    "noLeader",
+    "diskHung",
+    "serverDown",
+    "rangesUnowned",
+  ]);
 });

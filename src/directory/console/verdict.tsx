@@ -3,7 +3,7 @@
 // Each level has a mark or a word as well as a colour.
 import type { VNode } from "preact";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { leadingCause } from "../../common/base/verdict.ts";
+import { headlineCause } from "../verdict/problems.ts";
 import { nodeOfProblem } from "../verdict/subjects.ts";
 import { usePolled } from "./api.tsx";
 import { useMoves } from "./cluster-pages.tsx";
@@ -27,7 +27,7 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
   const problems = health?.problems ?? [];
   const worst = SEVERITIES.find((one) => problems.some(({ severity }) => severity === one));
   const level = health?.verdict === "healthy" ? "healthy" : (worst ?? "notice");
-  const cause = leadingCause(problems);
+  const cause = headlineCause(problems);
   const [isOpen, toggle] = useSwitch("cadastre.problemsOpen");
   // The folded line has room for the figures only if it names no cause.
   const hasFigures =

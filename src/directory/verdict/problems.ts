@@ -5,6 +5,7 @@
 
 import { SLOW_NODE } from "../../common/base/cluster-version.ts";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
+import { leadingCause } from "../../common/base/verdict.ts";
 import type { Problem } from "../../common/wire/api.ts";
 import { NODE_WORDS, type NodeProblem } from "./words/nodes.ts";
 import { NOTICE_WORDS, type Notice } from "./words/notices.ts";
@@ -24,7 +25,7 @@ export interface Finding extends Facts {
 
 export type ProblemKind = ServerProblem | NodeProblem | RangeProblem | Notice;
 
-/** Problems are listed in this order, so that causes come before their effects. */
+/** In this order, causes come before their effects. */
 const WORDS: Readonly<Record<ProblemKind, Words>> = {
   ...SERVER_WORDS,
   ...NODE_WORDS,
@@ -72,11 +73,26 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
 /** Further problems of a kind go to the end, so that a list that is cut short has every kind. */
 const LEADING_PER_KIND = 5;
 
+/** These decide the verdict, so they are listed even before their causes. */
+const OUTAGES: ReadonlySet<string> = new Set<ProblemKind>(["noQuorum", "noLeader"]);
+
 export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: readonly T[]): T[] {
-  const rank = ({ kind }: T): number => PROBLEM_KINDS.indexOf(kind as ProblemKind);
+  const tier = ({ kind }: T): number => (OUTAGES.has(kind) ? 0 : 1);
   const all = problems.toSorted(
-    (a, b) => rank(a) - rank(b) || compareStrings(a.subject, b.subject),
+    (a, b) => tier(a) - tier(b) || causesFirst(a, b) || compareStrings(a.subject, b.subject),
   );
   const leads = ({ kind }: T, at: number): boolean => all[at - LEADING_PER_KIND]?.kind !== kind;
   return [...all.filter(leads), ...all.filter((one, at) => !leads(one, at))];
+}
+
+/** A headline already says that a quorum or a leader is lost, so it goes on with the cause. */
+export function headlineCause(
+  problems: readonly Readonly<Record<"kind" | "severity" | "summary", string>>[],
+): string | undefined {
+  return leadingCause(problems.toSorted(causesFirst));
+}
+
+function causesFirst(a: Pick<Problem, "kind">, b: Pick<Problem, "kind">): number {
+  const rank = (kind: string): number => PROBLEM_KINDS.indexOf(kind as ProblemKind);
+  return rank(a.kind) - rank(b.kind);
 }

@@ -130,7 +130,7 @@ export function judgeVerdict(
     name.endsWith("-cut") || isOneLink || blamed.every((id) => isAtServer && id === `${serverId}`);
   must(isFair, 49, `the verdict blames a sound server: ${listed}`);
   if (severity < namedFrom) return;
-  const [first] = problems;
+  const first = problems.find(({ kind }) => kind !== "noQuorum" && kind !== "noLeader");
   const isNamed = BLAMES.has(first?.kind ?? "") && first?.subject === `${serverId}`;
   must(isNamed, 49, `the verdict does not begin with server ${serverId}: ${listed || "healthy"}`);
 }

@@ -4,7 +4,8 @@ import { styleText } from "node:util";
 import { ROOT_GROUP } from "../../../common/base/brands.ts";
 import { holdText } from "../../../common/base/cluster-version.ts";
 import { printableLine } from "../../../common/base/text/printable.ts";
-import { leadingCause, type Verdict } from "../../../common/base/verdict.ts";
+import type { Verdict } from "../../../common/base/verdict.ts";
+import { headlineCause } from "../../../directory/verdict/problems.ts";
 import type {
   ClusterStatus,
   ExplainRangeAnswer,
@@ -113,7 +114,7 @@ export function statusJson(
   return {
     verdict: health.verdict,
     verdictKnown: health.groups.length > 0,
-    cause: unknownCause(health)?.summary ?? leadingCause(health.problems) ?? null,
+    cause: unknownCause(health)?.summary ?? headlineCause(health.problems) ?? null,
     problems: health.problems.map(problemJson),
     open: openServers(health.servers).length > 0,
     tlsWarnings: tlsWarnings(health.servers),
@@ -204,7 +205,7 @@ function headLines(
   const shown = color
     ? styleText([VERDICT_COLOR[verdict], "bold"], word, { validateStream: false })
     : word;
-  const cause = unknown?.summary ?? leadingCause(health.problems);
+  const cause = unknown?.summary ?? headlineCause(health.problems);
   const margin = unknown === undefined ? `; ${consequence(health)}` : "";
   const servers = answeringText(health) + margin;
   const lines = [headline(shown, cause ?? servers)];
