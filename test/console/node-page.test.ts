@@ -125,6 +125,13 @@ test("hot keys are ranked across shards and keyspaces, and read as in `top keys`
   ]);
 });
 
+test("hot keys whose rates were rounded up have no more than all the requests", () => {
+  const key: BusyKey = { rangeId: "1", nodeId: "n1", requestsPerSecond: "1" };
+  const value = { ...IDLE, requestsPerSecond: "9", keys: Array<BusyKey>(10).fill(key) };
+  const keys = hotKeys([{ keyspace: keyspace("k"), load: { value } }]);
+  expect(keys.map(({ percent }) => percent)).toEqual(Array<number>(10).fill(10));
+});
+
 test("an empty list of hot keys says why it is empty", () => {
   const ranges = [{ rangeId: "1", nodeId: "n1", rates: { requests: "5" } }];
   expect(whyNoHotKeys([DENIED])).toMatch(/need the operator role/);

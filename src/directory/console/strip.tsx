@@ -7,6 +7,7 @@ import { usePolled } from "./api.tsx";
 import { LoadBars } from "./load.tsx";
 import { boundText, spanText } from "./model/bounds.tsx";
 import { COLOURS, compareNames, PATTERNS } from "./model/paints.tsx";
+import { NAMED_MAX, ownersText, type Share, sharesOf } from "./model/shares.tsx";
 import {
   count,
   Failure,
@@ -24,8 +25,6 @@ const WIDE_PX = 700;
 const LABELLED_BUCKETS_MAX = 32;
 const WIDE_BUCKETS_MAX = 8;
 const LEGEND_OWNERS_MAX = COLOURS * PATTERNS;
-/** The legend of more owners than that, and the description of a block, name only so many. */
-const NAMED_MAX = 4;
 const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 };
 
 interface Props {
@@ -39,34 +38,10 @@ interface Props {
   readonly nodeId?: string;
 }
 
-interface Share {
-  readonly nodeId: string | undefined;
-  readonly rangeCount: number;
-  readonly refusesWrites?: boolean;
-}
-
-function sharesOf(bucket: Bucket): readonly Share[] {
-  const unowned = { nodeId: undefined, rangeCount: bucket.unownedCount };
-  const owned = bucket.owners.flatMap(({ nodeId, rangeCount, refusingCount = 0 }) => [
-    { nodeId, rangeCount: rangeCount - refusingCount },
-    { nodeId, rangeCount: refusingCount, refusesWrites: true },
-  ]);
-  return [...owned, unowned].filter(({ rangeCount }) => rangeCount > 0);
-}
-
 function describe(bucket: Bucket, hashed: boolean): string {
   const isOne = bucket.rangeCount === "1";
-  const shares = sharesOf(bucket);
-  const named = shares.filter(
-    ({ nodeId, refusesWrites }, at) => at < NAMED_MAX || nodeId === undefined || refusesWrites,
-  );
-  const owners = named.map(({ nodeId = "unowned", rangeCount, refusesWrites }) => {
-    const part = isOne ? "" : ` ${Math.round((100 * rangeCount) / bucket.sampledCount)}%`;
-    return `${nodeId}${part}${refusesWrites ? " (refuses writes)" : ""}`;
-  });
-  if (named.length < shares.length) owners.push(`and ${shares.length - named.length} more`);
   const what = isOne ? `Range ${bucket.firstRangeId}` : count(bucket.rangeCount, "range");
-  return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${owners.join(", ")}`);
+  return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${ownersText(bucket)}`);
 }
 
 function targetOf(keyspace: string, { rangeCount, firstRangeId, span }: Bucket): string {

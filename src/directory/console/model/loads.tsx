@@ -5,6 +5,7 @@ import { unnamedKeyText } from "../../../common/keys/bound-text.ts";
 import { keyToText } from "../../../common/keys/text.ts";
 import type { Answer, BusyKey, Keyspace, Load, Query } from "../records.tsx";
 import { boundText } from "./bounds.tsx";
+import { percentages } from "./shares.tsx";
 
 /** A shard's leader reports at most this many ranges, and as many keys. */
 export const BUSIEST_MAX = 200;
@@ -44,18 +45,21 @@ export function joinLoads(parts: readonly Load[]): Load {
 export function hotKeys(
   sources: readonly { readonly keyspace: Keyspace; readonly load: Answer<Load> }[],
 ): HotKey[] {
-  const keys = sources.flatMap(({ keyspace, load: { value } }) =>
-    (value?.isLeader === true ? value.keys : []).map((key) => ({
+  const keys = sources.flatMap(({ keyspace, load: { value } }) => {
+    if (value?.isLeader !== true) return [];
+    const rates = value.keys.map((key) => Number(key.requestsPerSecond));
+    // Each rate is a rounded estimate, so together they may exceed the rate of the keyspace.
+    const rest = rates.reduce((left, rate) => left - rate, Number(value.requestsPerSecond));
+    const percents = percentages([...rates, Math.max(0, rest)]);
+    return value.keys.map((key, at) => ({
       keyspace: keyspace.name,
       text: hotKeyText(key, keyspace),
       rangeId: key.rangeId,
       nodeId: key.nodeId,
       requestsPerSecond: Number(key.requestsPerSecond),
-      percent: Math.round(
-        100 * (Number(key.requestsPerSecond) / Math.max(1, Number(value?.requestsPerSecond))),
-      ),
-    })),
-  );
+      percent: percents[at] ?? 0,
+    }));
+  });
   return keys
     .filter((key) => key.requestsPerSecond > 0)
     .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond);

@@ -1,0 +1,50 @@
+// Shares of a whole as percentages, and the shares that the owners have in a block of a strip.
+// Percentages that are rounded one by one can add up to over 100, so they are rounded together.
+import type { Bucket } from "../records.tsx";
+
+/** The description of a block, and the legend of a strip with many owners, name only so many. */
+export const NAMED_MAX = 4;
+
+export interface Share {
+  readonly nodeId: string | undefined;
+  readonly rangeCount: number;
+  readonly refusesWrites?: boolean;
+}
+
+/** Whole numbers that add up to 100. The parts with the largest remainders are rounded up. */
+export function percentages(parts: readonly number[]): number[] {
+  const whole = parts.reduce((sum, part) => sum + part, 0);
+  if (whole === 0) return parts.map(() => 0);
+  const floors = parts.map((part) => Math.floor((100 * part) / whole));
+  const missing = 100 - floors.reduce((sum, floor) => sum + floor, 0);
+  const roundedUp = parts
+    .map((part, at) => ({ at, remainder: (100 * part) % whole }))
+    .toSorted((a, b) => b.remainder - a.remainder)
+    .slice(0, missing);
+  return floors.map((floor, at) => floor + Number(roundedUp.some((one) => one.at === at)));
+}
+
+export function sharesOf(bucket: Bucket): readonly Share[] {
+  const unowned = { nodeId: undefined, rangeCount: bucket.unownedCount };
+  const owned = bucket.owners.flatMap(({ nodeId, rangeCount, refusingCount = 0 }) => [
+    { nodeId, rangeCount: rangeCount - refusingCount },
+    { nodeId, rangeCount: refusingCount, refusesWrites: true },
+  ]);
+  return [...owned, unowned].filter(({ rangeCount }) => rangeCount > 0);
+}
+
+export function ownersText(bucket: Bucket): string {
+  const shares = sharesOf(bucket);
+  const named = shares.filter(
+    ({ nodeId, refusesWrites }, at) => at < NAMED_MAX || nodeId === undefined || refusesWrites,
+  );
+  const others = shares.filter((share) => !named.includes(share));
+  const rest = others.reduce((sum, { rangeCount }) => sum + rangeCount, 0);
+  const percents = percentages([...named.map(({ rangeCount }) => rangeCount), rest]);
+  const owners = named.map(({ nodeId = "unowned", refusesWrites }, at) => {
+    const part = bucket.rangeCount === "1" ? "" : ` ${percents[at]}%`;
+    return `${nodeId}${part}${refusesWrites ? " (refuses writes)" : ""}`;
+  });
+  if (others.length > 0) owners.push(`and ${others.length} more ${percents.at(-1)}%`);
+  return owners.join(", ");
+}
