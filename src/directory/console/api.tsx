@@ -13,6 +13,8 @@ const TOKEN_ITEM = "cadastre.token";
 export interface Polled<T> extends Answer<T> {
   /** When the latest attempt began and ended, by `nowMs`. Each attempt has an object of its own. */
   readonly round?: { readonly startMs: number; readonly endMs: number } | undefined;
+  /** The wall time at which `value` arrived. */
+  readonly arrivedMs?: number | undefined;
 }
 
 export const nowMs: () => number = pageClock({
@@ -78,6 +80,11 @@ export function usePolled<T>(path: string, query: Query = {}, everyMs = POLL_MS)
   return { ...all, value: all.value?.[0] };
 }
 
+/** For a figure that is better left out than shown as old. */
+export function freshOf<T>({ problem, value }: Answer<T>): T | undefined {
+  return problem === undefined ? value : undefined;
+}
+
 /** Several reads that fail one by one. It returns the answers of the latest round, and no older. */
 export function useAnswers<T>(path: string, queries: readonly Query[]): readonly T[] {
   const urls = queries.map((query) => `${path}?${queryText(query)}`);
@@ -104,8 +111,8 @@ export function useAnswers<T>(path: string, queries: readonly Query[]): readonly
 
 /** A costly read. It is repeated only after a failure, and when `version` changes. */
 export function useRead<T>(path: string, query: Query, version: string): Polled<T> {
-  const { value, problem } = usePolledAll<T>(path, [query], POLL_MS, version);
-  return { value: value?.[0], problem };
+  const all = usePolledAll<T>(path, [query], POLL_MS, version);
+  return { ...all, value: all.value?.[0] };
 }
 
 /** Several reads that count as one: it fails if any of them does. */
@@ -122,6 +129,7 @@ export function usePolledAll<T>(
     let isCurrent = true;
     let timer: number | undefined;
     let last: T[] | undefined;
+    let arrivedMs: number | undefined;
     const poll = async (): Promise<void> => {
       if (last === undefined || !document.hidden) {
         const startMs = nowMs();
@@ -130,7 +138,10 @@ export function usePolledAll<T>(
         const value = problem === undefined ? answers.map((one) => one.value as T) : undefined;
         if (!isCurrent) return;
         last = problem?.reason === "NOT_FOUND" ? undefined : (value ?? last);
-        setState({ url, value: last, problem, round: { startMs, endMs: nowMs() } });
+        if (value !== undefined) arrivedMs = Date.now();
+        const asOfMs = last === value ? undefined : arrivedMs;
+        const round = { startMs, endMs: nowMs() };
+        setState({ url, value: last, problem, arrivedMs, asOfMs, round });
         // The server logs every denial, and only another credential can change the answer.
         if (problem?.reason === "DENIED") return;
         const isSettled = problem === undefined || problem.reason === "NOT_FOUND";

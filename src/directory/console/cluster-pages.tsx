@@ -3,14 +3,14 @@
 // page's requests for the status of the others.
 import type { VNode } from "preact";
 import { durationToText } from "../../common/base/text/duration-text.ts";
-import { isQuarantine } from "../../common/base/verdict.ts";
 import { type Polled, useAnswers, usePolledAll } from "./api.tsx";
 import { spanText } from "./model/bounds.tsx";
-import { type ServerFigures, serverFigures } from "./model/servers.tsx";
+import { type ServerFigures, serverFigures, serverState } from "./model/servers.tsx";
 import {
   Command,
   Failure,
   NodeLink,
+  Old,
   RangeLink,
   seconds,
   shardsOf,
@@ -18,16 +18,6 @@ import {
   Table,
 } from "./parts.tsx";
 import type { Cluster, Health, Keyspace, Move, Query, Status } from "./records.tsx";
-
-const SERVER_STATES: ReadonlyMap<string, string> = new Map([
-  ["serverDown", "unreachable"],
-  ["diskHung", "disk hangs"],
-  ["diskSlow", "slow disk"],
-  ["serverStalls", "keeps pausing"],
-  ["linkCut", "cut off from a peer"],
-  ["linkSlow", "slow link"],
-  ["renewalsLate", "behind with renewals"],
-]);
 
 interface Moves {
   readonly moves: readonly Move[];
@@ -37,12 +27,12 @@ interface Moves {
 /** The first page of moves of every shard that has a keyspace. */
 export function useMoves(cluster: Cluster, query: Query = {}): Polled<Moves> {
   const queries = shardsOf(cluster).map((group) => ({ ...query, group }));
-  const { value: pages, problem } = usePolledAll<Moves>("v1/moves/listMoves", queries);
+  const { value: pages, problem, asOfMs } = usePolledAll<Moves>("v1/moves/listMoves", queries);
   const value = pages && {
     moves: pages.flatMap(({ moves }) => moves),
     hasMore: pages.some(({ hasMore }) => hasMore),
   };
-  return { value, problem };
+  return { value, problem, asOfMs };
 }
 
 export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
@@ -51,11 +41,12 @@ export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
     <section>
       <h2>
         Moves{cluster.unavailableGroups.length > 0 && <small>only of the shards that answer</small>}
+        <Old asOf={[cluster.asOfMs, answer.asOfMs]} />
       </h2>
       <Failure of={answer} />
       <Table
         head={["Move", "Range", "From", "To", "Step", "Copied", "Time", "Waiting for, or reason"]}
-        empty="No range has been moved with its data recently."
+        empty={answer.value === undefined ? "" : "No range has been moved with its data recently."}
         rows={(answer.value?.moves ?? [])
           .toReversed()
           .map(({ progress, ...move }) => [
@@ -79,33 +70,24 @@ export function MovesPage({ cluster }: { cluster: Cluster }): VNode {
   );
 }
 
-export function ServersPage({
-  cluster: { health, keyspaces, status },
-}: {
-  cluster: Cluster;
-}): VNode {
+export function ServersPage({ cluster }: { cluster: Cluster }): VNode {
+  const { status } = cluster;
   const asked = (status?.servers ?? []).filter(({ reachable }) => reachable);
   const queries = asked.map(({ serverId }) => ({ ofServerId: String(serverId) }));
   const figures = serverFigures(useAnswers<Status>("v1/cluster/getStatus", queries));
   if (status === undefined) return <p class="quiet">Waiting for the server.</p>;
-  const stateOf = (id: number, isReachable: boolean): VNode | string => {
-    const found = health?.problems.find(
-      ({ kind, subject }) => SERVER_STATES.has(kind) && subject === String(id),
-    );
-    if (found === undefined && isReachable) return "reachable";
-    if (found !== undefined && isQuarantine(found)) return <span class="failure">quarantined</span>;
-    return <span class="failure">{SERVER_STATES.get(found?.kind ?? "serverDown")}</span>;
-  };
   return (
     <>
       <section>
-        <h2>Servers</h2>
+        <h2>
+          Servers <Old asOf={[cluster.statusAsOfMs]} />
+        </h2>
         <Table
           head={["Server", "State", "Version", "Uptime", "Lag (entries)", "gRPC", "HTTP"]}
           empty="This server knows no servers."
           rows={status.servers.map(({ serverId, reachable, grpcAddress, httpAddress }) => [
             `s${serverId}${serverId === status.header.serverId ? " (this one)" : ""}`,
-            stateOf(serverId, reachable),
+            stateCell(serverState(cluster, { serverId, reachable })),
             ...figureCells(reachable ? figures.get(serverId) : undefined),
             grpcAddress,
             httpAddress,
@@ -113,23 +95,40 @@ export function ServersPage({
         />
         <Command line="cadastre status" />
       </section>
-      <section>
-        <h2>Raft groups</h2>
-        <Table
-          head={["Group", "Leader", "Voters", "Can lose", "Term", "Revision", "Keyspaces"]}
-          empty="This server has no replica."
-          rows={status.groups.map((group) => [
-            group.group === 0 ? "root" : `shard ${group.group}`,
-            group.leaderServerId ? `s${group.leaderServerId}` : "none",
-            group.membership?.voterServerIds.map((id) => `s${id}`).join(", "),
-            canLose(health, group.group),
-            group.term,
-            group.revision,
-            keyspaces.flatMap((keyspace) => heldBy(group.group, keyspace)).join(", ") || "–",
-          ])}
-        />
-      </section>
+      {status.abstention === undefined && <Groups cluster={cluster} status={status} />}
     </>
+  );
+}
+
+function stateCell(state: string): VNode | string {
+  return state === "reachable" || state === "unknown" ? (
+    state
+  ) : (
+    <span class="failure">{state}</span>
+  );
+}
+
+function Groups({ cluster, status }: { cluster: Cluster; status: Status }): VNode {
+  const { health, keyspaces } = cluster;
+  return (
+    <section>
+      <h2>
+        Raft groups <Old asOf={[cluster.statusAsOfMs]} />
+      </h2>
+      <Table
+        head={["Group", "Leader", "Voters", "Can lose", "Term", "Revision", "Keyspaces"]}
+        empty="This server has no replica."
+        rows={status.groups.map((group) => [
+          group.group === 0 ? "root" : `shard ${group.group}`,
+          group.leaderServerId ? `s${group.leaderServerId}` : "none",
+          group.membership?.voterServerIds.map((id) => `s${id}`).join(", "),
+          canLose(health, group.group),
+          group.term,
+          group.revision,
+          keyspaces.flatMap((keyspace) => heldBy(group.group, keyspace)).join(", ") || "–",
+        ])}
+      />
+    </section>
   );
 }
 

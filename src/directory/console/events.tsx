@@ -5,7 +5,7 @@ import { changeText } from "../../common/base/text/change-text.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { usePolledAll } from "./api.tsx";
 import { concerns, type Subject } from "./model/node-events.tsx";
-import { count, Failure, RangeLink, shardsOf, Table } from "./parts.tsx";
+import { count, Failure, Old, RangeLink, shardsOf, Table, timeText } from "./parts.tsx";
 import type { Cluster, RecentEvent } from "./records.tsx";
 
 const EVERY_MS = 3_000;
@@ -33,15 +33,15 @@ export function RecentEvents({ cluster, of }: { cluster: Cluster; of?: Subject }
     <section class="events">
       <h2>
         Recent events <small>newest first, times in UTC</small>
+        {cluster.unavailableGroups.length > 0 && <small>only of the shards that answer</small>}
+        <Old asOf={[cluster.asOfMs, pages.asOfMs]} />
       </h2>
       <Failure of={pages} />
       <Table
         head={["Time", "Keyspace", "Shard", "Ranges", "Event"]}
         empty={pages.value === undefined ? "" : none}
         rows={events.slice(0, SHOWN_MAX).map((event) => [
-          event.timeMs === "0"
-            ? "–"
-            : new Date(Number(event.timeMs)).toISOString().slice(0, 19).replace("T", " "),
+          event.timeMs === "0" ? "–" : timeText(Number(event.timeMs)),
           event.keyspace,
           event.group,
           rangesOf(event),

@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { durationToText } from "../../common/base/text/duration-text.ts";
-import { nowMs, type Polled, usePolledAll } from "./api.tsx";
+import { freshOf, nowMs, type Polled, usePolledAll } from "./api.tsx";
 import {
   grantRate,
   type GrantReading,
@@ -64,10 +64,6 @@ function useTrend<T>(polled: Polled<T>, measure: (answer: T | undefined) => Meas
     setTrend(({ series }) => ({ series: withSample(series, round.endMs, value), why }));
   }, [round]);
   return trend;
-}
-
-function freshOf<T>({ problem, value }: Polled<T>): T | undefined {
-  return problem === undefined ? value : undefined;
 }
 
 export function Graphs({ trends: { grants, requests, unowned } }: { trends: Trends }): VNode {

@@ -6,7 +6,7 @@ import { commandLine } from "../../common/base/text/command-line.ts";
 import { changeText } from "../../common/base/text/change-text.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { useRead } from "./api.tsx";
-import { Command, Failure, NodeLink, RangeLink, Table } from "./parts.tsx";
+import { Command, Failure, NodeLink, Old, RangeLink, Table } from "./parts.tsx";
 import type { Cluster } from "./records.tsx";
 
 const PAGE_SIZE = "25";
@@ -31,8 +31,13 @@ interface HistoryPage {
   readonly compactedRevision: string;
 }
 
-/** `version` changes whenever the range does. */
-export function History(props: { cluster: Cluster; rangeId: string; version: string }): VNode {
+/** `version` changes whenever the range does, and `asOfMs` is its time if it is old. */
+export function History(props: {
+  cluster: Cluster;
+  rangeId: string;
+  version: string;
+  asOfMs: number | undefined;
+}): VNode {
   const { cluster, rangeId, version } = props;
   const [pageToken, setPageToken] = useState("");
   const page = useRead<HistoryPage>(
@@ -43,11 +48,12 @@ export function History(props: { cluster: Cluster; rangeId: string; version: str
   if (page.value === undefined) return <Failure of={page} />;
   const { nextPageToken, compactedRevision } = page.value;
   const events = page.value.events.toReversed();
+  const old = <Old asOf={[props.asOfMs, page.asOfMs]} />;
   return (
     <>
       <section>
         <h2>
-          History <small>newest first, times in UTC</small>
+          History <small>newest first, times in UTC</small> {old}
         </h2>
         <Failure of={page} />
         <ol class="timeline">
@@ -67,7 +73,7 @@ export function History(props: { cluster: Cluster; rangeId: string; version: str
         <Command line={commandLine("range history", [rangeId])} />
       </section>
       <section>
-        <h2>Lineage</h2>
+        <h2>Lineage {old}</h2>
         <Table
           head={["Revision", "Change", "From", "Into"]}
           rows={events

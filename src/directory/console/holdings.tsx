@@ -26,6 +26,7 @@ export function useHoldings(cluster: Cluster, node: StorageNode): Answer<Holding
     let isCurrent = true;
     let timer: number | undefined;
     let before: Holdings | undefined;
+    let arrivedMs: number | undefined;
     const poll = async (): Promise<void> => {
       let requestCount = 0;
       const ask: Ask = async (path, query) => {
@@ -37,7 +38,8 @@ export function useHoldings(cluster: Cluster, node: StorageNode): Answer<Holding
         const { problem, value } = await findHoldings({ ...latest.current, before }, ask);
         if (!isCurrent) return;
         before = value ?? before;
-        setState({ value: before, problem });
+        if (value !== undefined) arrivedMs = Date.now();
+        setState({ value: before, problem, asOfMs: value === undefined ? arrivedMs : undefined });
         if (problem?.reason === "DENIED") return;
       }
       const pauseMs = Math.max(PAUSE_MS_MIN, requestCount * PAUSE_MS_PER_REQUEST);
@@ -56,12 +58,15 @@ export function NodeKeyspaces(props: {
   node: StorageNode;
   holdings: Answer<Holdings>;
   chosen: Holding | undefined;
+  old: VNode;
 }): VNode {
-  const { chosen, holdings, node } = props;
+  const { chosen, holdings, node, old } = props;
   const { held = [], skippedCount = 0 } = holdings.value ?? {};
   return (
     <section>
-      <h2>Its keyspaces {held.length > 1 && <small>select one to see its ranges</small>}</h2>
+      <h2>
+        Its keyspaces {held.length > 1 && <small>select one to see its ranges</small>} {old}
+      </h2>
       <Failure of={holdings} />
       <Table
         head={["Keyspace", "Ranges on this node", "Requests/s on this node"]}
@@ -109,7 +114,12 @@ function rateText(load: Answer<Load>, nodeId: string): string {
   return `${ranges.length >= BUSIEST_MAX ? "at least " : ""}${rate.toLocaleString("en")}`;
 }
 
-export function NodeRanges(props: { cluster: Cluster; nodeId: string; holding: Holding }): VNode {
+export function NodeRanges(props: {
+  cluster: Cluster;
+  nodeId: string;
+  holding: Holding;
+  old: VNode;
+}): VNode {
   const { cluster, holding, nodeId } = props;
   const { kind, name } = holding.keyspace;
   const load = useLoad(cluster, name);
@@ -124,6 +134,7 @@ export function NodeRanges(props: { cluster: Cluster; nodeId: string; holding: H
           {holding.isCut && `of the first ${count(ranges.length, "range")}, `}busiest first
         </small>
         <KeyspaceLink name={name} text="Open the keyspace" />
+        {props.old}
       </h2>
       <Strip cluster={cluster} keyspace={name} nodeId={nodeId} load={load} />
       <Table

@@ -49,13 +49,23 @@ export function KeyspaceHotKeys(props: {
   );
 }
 
-export function NodeHotKeys({ held, nodeId }: { held: readonly Holding[]; nodeId: string }): VNode {
+export function NodeHotKeys({
+  held,
+  nodeId,
+  old,
+}: {
+  held: readonly Holding[];
+  nodeId: string;
+  old: VNode;
+}): VNode {
   const keys = hotKeys(held).filter((key) => key.nodeId === nodeId);
   const loads = held.map(({ load }) => load);
   const unknown = held.filter(({ load }) => whyUnknown(load) !== undefined);
   return (
     <section>
-      <h2>Hot keys {keys.length > 0 && <small>{basisOf(loads)}</small>}</h2>
+      <h2>
+        Hot keys {keys.length > 0 && <small>{basisOf(loads)}</small>} {old}
+      </h2>
       <Table
         head={["Key", "Range", "Keyspace", "Requests/s", "Share of keyspace"]}
         empty={printableLine(whyNoHotKeys(loads, nodeId))}

@@ -1,7 +1,7 @@
 // Request rates, as bars over a strip and as a figure for one range. Only the leader of a shard
 // collects them, and it reports the busiest ranges only.
 import type { VNode } from "preact";
-import { usePolledAll } from "./api.tsx";
+import { freshOf, usePolledAll } from "./api.tsx";
 import { joinLoads, loadQueries, whyUnknown } from "./model/loads.tsx";
 import { count } from "./parts.tsx";
 import type { Answer, Bucket, Cluster, Load } from "./records.tsx";
@@ -10,8 +10,9 @@ const LOAD_EVERY_MS = 3_000;
 
 export function useLoad({ keyspaces }: Cluster, keyspace: string): Answer<Load> {
   const queries = keyspaces.filter(({ name }) => name === keyspace).flatMap(loadQueries);
-  const { problem, value } = usePolledAll<Load>("v1/ownership/getLoad", queries, LOAD_EVERY_MS);
-  return { value: value && joinLoads(value), problem };
+  const answer = usePolledAll<Load>("v1/ownership/getLoad", queries, LOAD_EVERY_MS);
+  const parts = freshOf(answer);
+  return { value: parts && joinLoads(parts), problem: answer.problem };
 }
 
 export function RangeLoad(props: { cluster: Cluster; keyspace: string; rangeId: string }): VNode {

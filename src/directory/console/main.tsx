@@ -20,7 +20,7 @@ import type {
   Status,
 } from "./records.tsx";
 import { usePaints } from "./remembered.tsx";
-import { Verdict } from "./verdict.tsx";
+import { Inactive, Verdict } from "./verdict.tsx";
 
 const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
 const FIRST_PAGE = { pageSize: "1000", allowPartial: "true" };
@@ -70,32 +70,54 @@ function Banner({ problem }: { problem: Problem }): VNode {
           <button>Sign in</button>
         </form>
       ) : (
-        <div>The rest of this page may be out of date. Reconnecting…</div>
+        <div>Figures that cannot be read now are missing, or marked as old. Trying again…</div>
       )}
     </div>
   );
 }
 
-function Console(): VNode {
-  const query = useFragment();
+/** `problem` is the first failure among the reads that all pages share. */
+function useCluster(): {
+  cluster: Cluster;
+  trends: Trends;
+  problem: Problem | undefined;
+  hasLists: boolean;
+} {
   const status = usePolled<Status>("v1/cluster/getStatus");
   const spaces = usePolled<KeyspaceList>("v1/keyspaces/listKeyspaces", FIRST_PAGE);
   const nodes = usePolled<NodeList>("v1/directory/listNodes", FIRST_PAGE);
   const health = usePolled<Health>("v1/directory/getVerdict", {}, VERDICT_EVERY_MS);
   const verdict = (status.problem ?? health.problem) ? undefined : health.value;
   const paints = usePaints(nodes.value);
+  // The lists may wait for seconds before they fail, when the verdict already says that they will.
+  const isRootLost = verdict?.problems.some(
+    ({ kind, subject }) => (kind === "noQuorum" || kind === "noLeader") && subject === "0",
+  );
+  const failure = status.problem ?? spaces.problem ?? nodes.problem;
+  const arrivals = [spaces, nodes].flatMap(({ arrivedMs }) => arrivedMs ?? []);
+  const isOld = (failure !== undefined || isRootLost === true) && arrivals.length > 0;
   const cluster: Cluster = {
     health: verdict,
     healths: new Map(verdict?.nodes.map((node) => [node.nodeId, node])),
     paints,
     status: status.value,
+    statusAsOfMs: status.asOfMs,
+    asOfMs: isOld ? Math.min(...arrivals) : undefined,
     keyspaces: spaces.value?.keyspaces ?? [],
     nodes: nodes.value?.nodes ?? [],
     unavailableGroups: [spaces, nodes].flatMap(({ value }) => value?.unavailableGroups ?? []),
   };
   const trends = useTrends(cluster, { health, spaces });
-  const problem = status.problem ?? spaces.problem ?? nodes.problem ?? health.problem;
-  const isLoaded = spaces.value !== undefined || query["page"] === "servers";
+  return { cluster, trends, problem: failure ?? health.problem, hasLists: arrivals.length === 2 };
+}
+
+function Console(): VNode {
+  const query = useFragment();
+  const { cluster, hasLists, problem, trends } = useCluster();
+  const { status } = cluster;
+  const isStale = problem !== undefined || cluster.asOfMs !== undefined;
+  const abstention = cluster.statusAsOfMs === undefined ? status?.abstention : undefined;
+  const isExplained = abstention !== undefined && problem?.reason !== "DENIED";
   return (
     <>
       <header>
@@ -107,21 +129,24 @@ function Console(): VNode {
             </a>
           ))}
         </nav>
-        {status.value !== undefined && (
+        {status !== undefined && (
           <span class="quiet">
-            {`${printableLine(status.value.clusterName)} · s${status.value.header.serverId} · `}
-            {problem === undefined ? "live" : "stale"}
+            {`${printableLine(status.clusterName)} · s${status.header.serverId} · `}
+            {isStale ? "stale" : "live"}
           </span>
         )}
       </header>
       <main>
-        {status.value !== undefined && (
-          <Verdict cluster={cluster} isStale={problem !== undefined} />
+        {status !== undefined &&
+          (abstention === undefined ? (
+            <Verdict cluster={cluster} isStale={isStale} />
+          ) : (
+            <Inactive status={status} details={abstention.details} />
+          ))}
+        {problem !== undefined && !isExplained && <Banner problem={problem} />}
+        {(hasLists || query["page"] === "servers") && (
+          <Page cluster={cluster} query={query} trends={trends} />
         )}
-        {problem !== undefined && <Banner problem={problem} />}
-        <div class={problem === undefined ? "" : "stale"}>
-          {isLoaded && <Page cluster={cluster} query={query} trends={trends} />}
-        </div>
       </main>
     </>
   );

@@ -9,7 +9,16 @@ import { KeyspaceHotKeys } from "./hot-keys.tsx";
 import { useLoad } from "./load.tsx";
 import { searchedKey } from "./model/bounds.tsx";
 import { NodeTable } from "./node-pages.tsx";
-import { Command, count, Failure, KeyspaceLink, NodeLink, RangeLink, seconds } from "./parts.tsx";
+import {
+  Command,
+  count,
+  Failure,
+  KeyspaceLink,
+  NodeLink,
+  Old,
+  RangeLink,
+  seconds,
+} from "./parts.tsx";
 import type { Cluster, Descriptor, Keyspace, Query } from "./records.tsx";
 import { Strip } from "./strip.tsx";
 
@@ -26,7 +35,9 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
     <>
       {cluster.keyspaces.length === 0 && (
         <section>
-          <h2>No keyspace yet</h2>
+          <h2>
+            No keyspace yet <Old asOf={[cluster.asOfMs]} />
+          </h2>
           <Command line="cadastre keyspace create demo --split-at g,m,t --placement auto" />
         </section>
       )}
@@ -61,6 +72,7 @@ function KeyspaceMap(props: { cluster: Cluster; keyspace: Keyspace; query: Query
           {keyspace.replicas > 1 && <Replicas keyspace={keyspace} />}
         </small>
         {(start ?? end) !== undefined && <KeyspaceLink name={keyspace.name} text="Zoom out" />}
+        <Old asOf={[cluster.asOfMs]} />
       </h2>
       <Strip cluster={cluster} keyspace={keyspace.name} load={load} start={start} end={end} />
       <Search cluster={cluster} keyspace={keyspace} />

@@ -9,7 +9,7 @@ import { NodeKeyspaces, NodeRanges, useHoldings } from "./holdings.tsx";
 import { NodeHotKeys } from "./hot-keys.tsx";
 import type { Holding } from "./model/holdings.tsx";
 import { compareNames } from "./model/paints.tsx";
-import { Command, count, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
+import { Command, count, Facts, healthOf, NodeLink, Old, Table, troubleOf } from "./parts.tsx";
 import type { Cluster, StorageNode } from "./records.tsx";
 
 /** A longer table is folded, and gets a filter. */
@@ -83,6 +83,7 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
       <h2>
         Storage nodes
         {isLong && <small>{count(cluster.nodes.length, "node")}, those with a problem first</small>}
+        <Old asOf={[cluster.asOfMs]} />
       </h2>
       {isLong && (
         <input
@@ -145,12 +146,15 @@ function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: Sto
   const holdings = useHoldings(cluster, node);
   const held = holdings.value?.held ?? [];
   const chosen = held.find((one) => one.keyspace.name === keyspace) ?? held[0];
+  const old = <Old asOf={[cluster.asOfMs, holdings.asOfMs]} />;
   const ownedCount = rangesOf(cluster, node);
   const rangeIds = new Set(held.flatMap(({ ranges }) => ranges.map(({ rangeId }) => rangeId)));
   return (
     <>
       <section>
-        <h2>Node {printableLine(nodeId)}</h2>
+        <h2>
+          Node {printableLine(nodeId)} <Old asOf={[cluster.asOfMs]} />
+        </h2>
         <Facts
           of={{
             State: stateOf(cluster, node),
@@ -168,9 +172,11 @@ function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: Sto
           line={commandLine(node.draining === true ? "node undrain" : "node drain", [nodeId])}
         />
       </section>
-      <NodeKeyspaces node={node} holdings={holdings} chosen={chosen} />
-      {chosen !== undefined && <NodeRanges cluster={cluster} nodeId={nodeId} holding={chosen} />}
-      {held.length > 0 && <NodeHotKeys held={held} nodeId={nodeId} />}
+      <NodeKeyspaces node={node} holdings={holdings} chosen={chosen} old={old} />
+      {chosen !== undefined && (
+        <NodeRanges cluster={cluster} nodeId={nodeId} holding={chosen} old={old} />
+      )}
+      {held.length > 0 && <NodeHotKeys held={held} nodeId={nodeId} old={old} />}
       <RecentEvents cluster={cluster} of={{ nodeId, rangeIds }} />
     </>
   );

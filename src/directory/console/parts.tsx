@@ -26,6 +26,10 @@ export function seconds(ms: string | number): string {
   return `${(Number(ms) / 1_000).toFixed(1)}\u00a0s`;
 }
 
+export function timeText(wallMs: number): string {
+  return new Date(wallMs).toISOString().slice(0, 19).replace("T", " ");
+}
+
 export function isHashed({ keyspaces }: Cluster, name: string): boolean {
   return keyspaces.some((keyspace) => keyspace.name === name && keyspace.kind === "HASH");
 }
@@ -83,6 +87,13 @@ export function KeyspaceLink({ name, text = name }: { name: string; text?: strin
 
 export function Failure({ of: { problem } }: { of: Polled<unknown> }): VNode | null {
   return problem === undefined ? null : <p class="failure">{printableLine(problem.message)}</p>;
+}
+
+/** Marks its card as old if any of the card's answers is, and gives the time of the oldest. */
+export function Old({ asOf }: { asOf: readonly (number | undefined)[] }): VNode | null {
+  const times = asOf.filter((wallMs) => wallMs !== undefined);
+  if (times.length === 0) return null;
+  return <span class="tag old">old: as of {timeText(Math.min(...times))} UTC</span>;
 }
 
 export function Table(props: {

@@ -3,11 +3,11 @@
 import type { VNode } from "preact";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { usePolled } from "./api.tsx";
+import { freshOf, usePolled } from "./api.tsx";
 import { History } from "./history.tsx";
 import { RangeLoad } from "./load.tsx";
 import { spanText } from "./model/bounds.tsx";
-import { Command, Facts, Failure, isHashed, linkTo, NodeLink, seconds } from "./parts.tsx";
+import { Command, Facts, Failure, isHashed, linkTo, NodeLink, Old, seconds } from "./parts.tsx";
 import type { Bucket, Cluster, Descriptor, StorageNode } from "./records.tsx";
 
 interface RangeAnswer {
@@ -20,6 +20,7 @@ export function RangePage({ cluster, rangeId }: { cluster: Cluster; rangeId: str
   const { value, problem } = answer;
   if (value === undefined && problem?.reason !== "NOT_FOUND") return <Failure of={answer} />;
   const version = value?.range.descriptor.descriptorRevision ?? "retired";
+  const asOfMs = answer.asOfMs ?? cluster.asOfMs;
   return (
     <>
       {value === undefined ? (
@@ -29,16 +30,27 @@ export function RangePage({ cluster, rangeId }: { cluster: Cluster; rangeId: str
           </h2>
         </section>
       ) : (
-        <Present cluster={cluster} rangeId={rangeId} answer={value} />
+        <Present cluster={cluster} rangeId={rangeId} answer={value} asOfMs={asOfMs} />
       )}
-      <History key={rangeId} cluster={cluster} rangeId={rangeId} version={version} />
+      <History
+        key={rangeId}
+        cluster={cluster}
+        rangeId={rangeId}
+        version={version}
+        asOfMs={asOfMs}
+      />
     </>
   );
 }
 
-function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer }): VNode {
-  const { cluster, rangeId, answer } = props;
-  const why = usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId });
+function Present(props: {
+  cluster: Cluster;
+  rangeId: string;
+  answer: RangeAnswer;
+  asOfMs: number | undefined;
+}): VNode {
+  const { asOfMs, cluster, rangeId, answer } = props;
+  const why = freshOf(usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId }));
   const { descriptor, successor } = answer.range;
   const { keyspace, owner, replicas } = descriptor;
   const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
@@ -47,15 +59,17 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
     "span.endKey.hex": descriptor.span?.endKey?.hex || undefined,
     buckets: "1",
   });
-  const refusesWrites = summary.value?.buckets[0]?.owners.some((one) => one.refusingCount);
+  const refusesWrites = freshOf(summary)?.buckets[0]?.owners.some((one) => one.refusingCount);
   const hashed = isHashed(cluster, keyspace);
   const other = eligibleNode(cluster, descriptor);
+  const lease = asOfMs === undefined ? `${seconds(answer.leaseRemainingMs)} left` : "unknown";
   const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
   return (
     <section>
       <h2>
         Range {rangeId}
         <a href={linkTo({ page: "map", keyspace })}>in {keyspace}</a>
+        <Old asOf={[asOfMs]} />
       </h2>
       {refusesWrites === true && (
         <p class="failure">
@@ -67,15 +81,15 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
           [hashed ? "Hash tokens" : "Keys"]: <code>{spanText(descriptor.span, hashed)}</code>,
           Owner: <NodeLink cluster={cluster} nodeId={owner?.nodeId} />,
           Epoch: descriptor.epoch,
-          Lease: owner === undefined ? "–" : `${seconds(answer.leaseRemainingMs)} left`,
+          Lease: owner === undefined ? "–" : lease,
           Successor: successor?.nodeId ?? "–",
           Replicas: copies.join(", ") || "–",
           Load: <RangeLoad cluster={cluster} keyspace={keyspace} rangeId={rangeId} />,
         }}
       />
-      {why.value !== undefined && (
+      {why !== undefined && (
         <p>
-          <strong>Why:</strong> {printableLine(why.value.message)}
+          <strong>Why:</strong> {printableLine(why.message)}
         </p>
       )}
       <Command line={commandLine("explain range", [rangeId])} />

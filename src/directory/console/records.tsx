@@ -15,6 +15,8 @@ export interface Problem {
 export interface Answer<T> {
   readonly value?: T | undefined;
   readonly problem?: Problem | undefined;
+  /** The wall time at which `value` arrived, if it is kept after a failure. */
+  readonly asOfMs?: number | undefined;
 }
 
 export interface Key {
@@ -161,7 +163,7 @@ export interface Status {
   readonly clusterName: string;
   readonly productVersion: string;
   readonly uptimeMs: string;
-  readonly abstention?: { readonly reason: string };
+  readonly abstention?: { readonly reason: string; readonly details: string };
   readonly exposure?: string;
   readonly servers: readonly {
     readonly serverId: number;
@@ -201,6 +203,10 @@ export interface Cluster {
   /** It is undefined while the server gives no verdict, because an old one would mislead. */
   readonly health: Health | undefined;
   readonly status: Status | undefined;
+  /** While the server does not answer, this is the wall time of `status`. */
+  readonly statusAsOfMs: number | undefined;
+  /** While the keyspaces and nodes cannot be read, this is the wall time of their lists. */
+  readonly asOfMs: number | undefined;
   readonly keyspaces: readonly Keyspace[];
   readonly nodes: readonly StorageNode[];
   /** These two are by node id. */

@@ -14,6 +14,7 @@ import {
   isHashed,
   linkTo,
   NodeLink,
+  Old,
   paintOf,
   shardsOf,
   spansOf,
@@ -70,6 +71,7 @@ export function Strip({ cluster, keyspace, load, start, end, nodeId }: Props): V
   const caption = summary.value === undefined ? "" : `${count(total, "range")}. ${hint}`;
   return (
     <div>
+      {cluster.asOfMs === undefined && <Old asOf={[summary.asOfMs]} />}
       <LoadBars load={load} buckets={buckets} />
       <div
         class="strip"

@@ -4,11 +4,12 @@
 import type { VNode } from "preact";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { headlineCause } from "../verdict/problems.ts";
+import { quarantineFinding, quarantineIn } from "../verdict/quarantine.ts";
 import { nodeOfProblem } from "../verdict/subjects.ts";
-import { usePolled } from "./api.tsx";
+import { freshOf, usePolled } from "./api.tsx";
 import { useMoves } from "./cluster-pages.tsx";
 import { count, linkTo } from "./parts.tsx";
-import type { Cluster, Health, ListedProblem } from "./records.tsx";
+import type { Cluster, Health, ListedProblem, Status } from "./records.tsx";
 import { useSwitch } from "./remembered.tsx";
 
 const METRICS_EVERY_MS = 15_000;
@@ -23,10 +24,13 @@ const TITLES = {
 
 /** `isStale` says that the lists of keyspaces and nodes cannot be read now. */
 export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boolean }): VNode {
-  const { health } = cluster;
+  const { health, status } = cluster;
   const problems = health?.problems ?? [];
-  const worst = SEVERITIES.find((one) => problems.some(({ severity }) => severity === one));
-  const level = health?.verdict === "healthy" ? "healthy" : (worst ?? "notice");
+  const worstFirst = SEVERITIES.flatMap((one) =>
+    problems.filter(({ severity }) => severity === one),
+  );
+  const level = health?.verdict === "healthy" ? "healthy" : (worstFirst[0]?.severity ?? "notice");
+  const isAlone = status?.servers.filter(({ reachable }) => reachable).length === 1;
   const cause = headlineCause(problems);
   const [isOpen, toggle] = useSwitch("cadastre.problemsOpen");
   // The folded line has room for the figures only if it names no cause.
@@ -50,16 +54,68 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
         )}
         {health !== undefined && hasFigures && <Figures cluster={cluster} health={health} />}
       </header>
-      {cluster.status?.exposure === "open" && (
-        <p class="exposure">
-          <span class="tag warning">open</span> This cluster runs with <code>--insecure</code>.
-          Anybody who reaches its ports can read or delete all data.
+      {health?.verdict === "noQuorum" && isAlone && (
+        <p>
+          Either the other servers are down, or this one is cut off.{" "}
+          <OtherConsoles status={status} />
         </p>
       )}
+      <Exposure status={status} />
       <ul id="problems" aria-label="Problems" hidden={!isOpen || problems.length === 0}>
-        {isOpen && problems.map((problem) => <ProblemRow problem={problem} />)}
+        {isOpen && worstFirst.map((problem) => <ProblemRow problem={problem} />)}
       </ul>
     </section>
+  );
+}
+
+/** An inactive server gives no verdict. The fault is its own, and the cluster may well be sound. */
+export function Inactive({ status, details }: { status: Status; details: string }): VNode {
+  const cause = quarantineIn(details);
+  const remedy = cause && quarantineFinding(String(status.header.serverId), cause).remedy;
+  const level = cause === undefined ? "warning" : "critical";
+  return (
+    <section class={`verdict ${level}`}>
+      <header>
+        <h2 aria-live="polite">
+          <i aria-hidden="true">{MARKS[level]}</i>
+          This server is {cause === undefined ? "inactive" : "quarantined"}
+        </h2>
+      </header>
+      <Sentence text={cause ?? details} />
+      {remedy !== undefined && <Sentence text={remedy} />}
+      <p>
+        It does not know the state of the cluster. <OtherConsoles status={status} />
+      </p>
+      <Exposure status={status} />
+    </section>
+  );
+}
+
+function OtherConsoles({ status: { header, servers } }: { status: Status }): VNode | null {
+  const others = servers.filter(
+    (one) => one.serverId !== header.serverId && one.httpAddress !== "",
+  );
+  if (others.length === 0) return null;
+  return (
+    <>
+      Open this page on another server:
+      {others.map(({ httpAddress, serverId }) => (
+        <>
+          {" "}
+          <a href={`${location.protocol}//${httpAddress}/${location.hash}`}>s{serverId}</a>
+        </>
+      ))}
+    </>
+  );
+}
+
+function Exposure({ status }: { status: Status | undefined }): VNode | null {
+  if (status?.exposure !== "open") return null;
+  return (
+    <p class="exposure">
+      <span class="tag warning">open</span> This cluster runs with <code>--insecure</code>. Anybody
+      who reaches its ports can read or delete all data.
+    </p>
   );
 }
 
@@ -74,7 +130,6 @@ function Counts({ problems }: { problems: readonly ListedProblem[] }): VNode {
 
 function ProblemRow({ problem }: { problem: ListedProblem }): VNode {
   const { cause, remedy, severity, summary } = problem;
-  const parts = sentence(remedy).split("`");
   return (
     <li class={severity}>
       <span class="tag">{severity}</span>
@@ -82,9 +137,16 @@ function ProblemRow({ problem }: { problem: ListedProblem }): VNode {
         <p>
           <a href={detailsOf(problem)}>{sentence(summary)}</a> – {printableLine(cause)}
         </p>
-        <p class="quiet">{parts.map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}.</p>
+        <Sentence text={remedy} />
       </div>
     </li>
+  );
+}
+
+function Sentence({ text }: { text: string }): VNode {
+  const parts = sentence(text).split("`");
+  return (
+    <p class="quiet">{parts.map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}.</p>
   );
 }
 
@@ -100,8 +162,8 @@ function detailsOf({ keyspaces: [keyspace], kind, subject }: ListedProblem): str
 }
 
 function Figures({ cluster, health }: { cluster: Cluster; health: Health }): VNode {
-  const moves = useMoves(cluster, { unfinishedOnly: "true" }).value;
-  const metrics = usePolled<string>("metrics", {}, METRICS_EVERY_MS).value;
+  const moves = freshOf(useMoves(cluster, { unfinishedOnly: "true" }));
+  const metrics = freshOf(usePolled<string>("metrics", {}, METRICS_EVERY_MS));
   const spare = Math.min(...health.groups.map((one) => one.aliveReplicas - one.quorum));
   const unowned = cluster.keyspaces.reduce((sum, one) => sum + Number(one.unownedCount), 0);
   const moving = moves?.moves.length ? count(moves.moves.length, "move") : "No moves";
