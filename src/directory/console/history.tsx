@@ -1,13 +1,13 @@
 // The history on a range's page: a timeline of its epochs with their causes, and its lineage.
 // A server scans its ledger to answer, so the page asks again only when the range has changed.
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { changeText } from "../../common/base/text/change-text.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { useRead } from "./api.tsx";
 import { Command, Failure, NodeLink, Old, RangeLink, Table } from "./parts.tsx";
 import type { Cluster } from "./records.tsx";
+import { currentQuery, linkWith } from "./remembered.tsx";
 
 const PAGE_SIZE = "25";
 
@@ -39,13 +39,20 @@ export function History(props: {
   asOfMs: number | undefined;
 }): VNode {
   const { cluster, rangeId, version } = props;
-  const [pageToken, setPageToken] = useState("");
+  const { before: pageToken = "" } = currentQuery();
   const page = useRead<HistoryPage>(
     "v1/directory/getHistory",
     { rangeId, pageSize: PAGE_SIZE, pageToken },
     version,
   );
-  if (page.value === undefined) return <Failure of={page} />;
+  const latest = pageToken !== "" && <a href={linkWith("before", "")}>Latest</a>;
+  if (page.value === undefined)
+    return (
+      <>
+        <Failure of={page} />
+        {page.problem !== undefined && latest}
+      </>
+    );
   const { nextPageToken, compactedRevision } = page.value;
   const events = page.value.events.toReversed();
   const old = <Old asOf={[props.asOfMs, page.asOfMs]} />;
@@ -65,10 +72,8 @@ export function History(props: {
           <p class="quiet">Changes up to revision {compactedRevision} are outside the retention.</p>
         )}
         <p class="legend">
-          {pageToken !== "" && <button onClick={() => setPageToken("")}>Latest</button>}
-          {nextPageToken !== "" && (
-            <button onClick={() => setPageToken(nextPageToken)}>Earlier</button>
-          )}
+          {latest}
+          {nextPageToken !== "" && <a href={linkWith("before", nextPageToken)}>Earlier</a>}
         </p>
         <Command line={commandLine("range history", [rangeId])} />
       </section>

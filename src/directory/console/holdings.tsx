@@ -71,7 +71,7 @@ export function NodeKeyspaces(props: {
       <Table
         head={["Keyspace", "Ranges on this node", "Requests/s on this node"]}
         empty={whyEmpty(node, holdings)}
-        foldAt={ROWS_MAX}
+        fold={{ at: ROWS_MAX, name: "keyspaces" }}
         rows={held.map((one) => [
           <a
             href={linkTo({ page: "node", id: node.nodeId, keyspace: one.keyspace.name })}
@@ -140,7 +140,7 @@ export function NodeRanges(props: {
       <Table
         head={["Range", kind === "HASH" ? "Hash tokens" : "Keys", "Epoch", "Requests/s"]}
         empty=""
-        foldAt={ROWS_MAX}
+        fold={{ at: ROWS_MAX, name: "ranges" }}
         rows={ranges.map(({ epoch, rangeId, span }) => [
           <RangeLink rangeId={rangeId} />,
           <code>{spanText(span, kind === "HASH")}</code>,

@@ -7,6 +7,7 @@ import type { Holding } from "./model/holdings.tsx";
 import { type HotKey, hotKeys, whyNoHotKeys, whyUnknown } from "./model/loads.tsx";
 import { Command, count, KeyspaceLink, NodeLink, RangeLink, Table } from "./parts.tsx";
 import type { Answer, Cluster, Keyspace, Load } from "./records.tsx";
+import { currentQuery, setParameter } from "./remembered.tsx";
 
 const SHOWN_MAX = 10;
 
@@ -15,14 +16,19 @@ export function KeyspaceHotKeys(props: {
   cluster: Cluster;
   keyspace: Keyspace;
   load: Answer<Load>;
-  isOpen: boolean;
+  isOpenByDefault: boolean;
 }): VNode {
-  const { cluster, isOpen, keyspace, load } = props;
+  const { cluster, isOpenByDefault, keyspace, load } = props;
+  const parameter = `hot.${keyspace.name}`;
+  const isOpen = (currentQuery()[parameter] ?? String(isOpenByDefault)) === "true";
+  const follow = (opens: boolean): void => {
+    if (opens !== isOpen) setParameter(parameter, opens === isOpenByDefault ? "" : String(opens));
+  };
   const keys = hotKeys([{ keyspace, load }]).slice(0, SHOWN_MAX);
   const [hottest] = keys;
   const none = whyUnknown(load) === undefined ? "none" : "unknown";
   return (
-    <details open={isOpen}>
+    <details open={isOpen} onToggle={(event) => follow(event.currentTarget.open)}>
       <summary>
         Hot keys{" "}
         <small>

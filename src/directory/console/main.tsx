@@ -1,14 +1,14 @@
 // The frame of the console: navigation, the connection's state, the verdict and the current page.
 // The fragment of the URL says which page that is, so every view can be linked to.
 import { render, type VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { setToken, usePolled } from "./api.tsx";
 import { MovesPage, ServersPage } from "./cluster-pages.tsx";
 import { Graphs, type Trends, useTrends } from "./graphs.tsx";
 import { MapPage } from "./map-page.tsx";
 import { NodePage } from "./node-pages.tsx";
-import { linkTo } from "./parts.tsx";
+import { linkTo, Missing } from "./parts.tsx";
 import { RangePage } from "./range-page.tsx";
 import type {
   Cluster,
@@ -19,37 +19,38 @@ import type {
   Query,
   Status,
 } from "./records.tsx";
-import { usePaints } from "./remembered.tsx";
+import { usePaints, useQuery } from "./remembered.tsx";
 import { Inactive, Verdict } from "./verdict.tsx";
 
 const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
 const FIRST_PAGE = { pageSize: "1000", allowPartial: "true" };
 const VERDICT_EVERY_MS = 2_000;
 
-function useFragment(): Query {
-  const [fragment, setFragment] = useState(location.hash);
-  useEffect(() => {
-    const follow = (): void => setFragment(location.hash);
-    addEventListener("hashchange", follow);
-    follow();
-    return () => removeEventListener("hashchange", follow);
-  }, []);
-  return Object.fromEntries(new URLSearchParams(fragment.slice(1)));
-}
-
 function Page(props: { cluster: Cluster; query: Query; trends: Trends }): VNode {
   const { cluster, query, trends } = props;
-  const { page, id = "", keyspace } = query;
+  const { page = "map", id = "", keyspace } = query;
+  if (id === "" && (page === "range" || page === "node")) return <Missing what={page} name="" />;
   if (page === "range") return <RangePage cluster={cluster} rangeId={id} />;
   if (page === "node") return <NodePage cluster={cluster} nodeId={id} keyspace={keyspace} />;
   if (page === "moves") return <MovesPage cluster={cluster} />;
   if (page === "servers") return <ServersPage cluster={cluster} />;
+  if (page !== "map") return <Missing what="page" name={page} />;
   return (
     <>
       {cluster.keyspaces.length > 0 && <Graphs trends={trends} />}
       <MapPage cluster={cluster} query={query} />
     </>
   );
+}
+
+/** A searched key may be a secret, so it stays out of the title. */
+function titleOf({ end, id = "", keyspace, page = "map", start }: Query): string {
+  if (page === "range") return `Range ${id}`;
+  if (page === "node") return `Node ${id}`;
+  if (page === "map" && keyspace !== undefined) {
+    return `${(start ?? end) === undefined ? "Keyspace" : "Part of"} ${keyspace}`;
+  }
+  return Object.entries(TABS).find(([name]) => name === page)?.[1] ?? "No such page";
 }
 
 function Banner({ problem }: { problem: Problem }): VNode {
@@ -105,6 +106,10 @@ function useCluster(): {
     asOfMs: isOld ? Math.min(...arrivals) : undefined,
     keyspaces: spaces.value?.keyspaces ?? [],
     nodes: nodes.value?.nodes ?? [],
+    isCut: {
+      keyspace: Boolean(spaces.value?.nextPageToken),
+      node: Boolean(nodes.value?.nextPageToken),
+    },
     unavailableGroups: [spaces, nodes].flatMap(({ value }) => value?.unavailableGroups ?? []),
   };
   const trends = useTrends(cluster, { health, spaces });
@@ -112,12 +117,17 @@ function useCluster(): {
 }
 
 function Console(): VNode {
-  const query = useFragment();
+  const query = useQuery();
   const { cluster, hasLists, problem, trends } = useCluster();
   const { status } = cluster;
   const isStale = problem !== undefined || cluster.asOfMs !== undefined;
   const abstention = cluster.statusAsOfMs === undefined ? status?.abstention : undefined;
   const isExplained = abstention !== undefined && problem?.reason !== "DENIED";
+  const place = status === undefined ? [] : [`${status.clusterName} s${status.header.serverId}`];
+  const tabTitle = printableLine([titleOf(query), ...place, "Cadastre"].join(" · "));
+  useEffect(() => {
+    document.title = tabTitle;
+  }, [tabTitle]);
   return (
     <>
       <header>

@@ -1,7 +1,6 @@
 // The first page: a strip for each keyspace, or one zoomed strip, with search by key.
-// The URL names the keyspace and the span, so the back button zooms out.
+// The URL names the keyspace, the span and the searched keys, so the back button zooms out.
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import { bytesToHex } from "../../common/base/bytes.ts";
 import { usePolled } from "./api.tsx";
 import { RecentEvents } from "./events.tsx";
@@ -18,21 +17,35 @@ import {
   Old,
   RangeLink,
   seconds,
+  Unlisted,
 } from "./parts.tsx";
 import type { Cluster, Descriptor, Keyspace, Query } from "./records.tsx";
+import { currentQuery, setParameter } from "./remembered.tsx";
 import { Strip } from "./strip.tsx";
 
 /** Each strip is one request a second. The other keyspaces are links. */
 const STRIPS_MAX = 4;
+/** The parameter of a search is this and the name of its keyspace. */
+const SEARCH = "key.";
 
 export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
   const { keyspace: chosen } = query;
-  const shown = cluster.keyspaces
-    .filter(({ name }) => name === (chosen ?? name))
-    .slice(0, STRIPS_MAX);
+  const searched = Object.keys(query).flatMap((one) =>
+    one.startsWith(SEARCH) ? [one.slice(SEARCH.length)] : [],
+  );
+  const names = cluster.keyspaces.map(({ name }) => name);
+  // A searched keyspace gets a strip even if others have been created ahead of it since.
+  const wanted =
+    chosen === undefined ? [...new Set([...searched, ...names])].slice(0, STRIPS_MAX) : [chosen];
+  const shown = cluster.keyspaces.filter(({ name }) => wanted.includes(name));
   const others = cluster.keyspaces.filter((keyspace) => !shown.includes(keyspace));
   return (
     <>
+      {wanted
+        .filter((name) => !names.includes(name))
+        .map((name) => (
+          <Unlisted cluster={cluster} what="keyspace" name={name} />
+        ))}
       {cluster.keyspaces.length === 0 && (
         <section>
           <h2>
@@ -80,7 +93,7 @@ function KeyspaceMap(props: { cluster: Cluster; keyspace: Keyspace; query: Query
         cluster={cluster}
         keyspace={keyspace}
         load={load}
-        isOpen={chosen !== undefined}
+        isOpenByDefault={chosen !== undefined}
       />
     </section>
   );
@@ -101,7 +114,8 @@ function Replicas({
 }
 
 function Search({ cluster, keyspace }: { cluster: Cluster; keyspace: Keyspace }): VNode {
-  const [text, setText] = useState("");
+  const parameter = SEARCH + keyspace.name;
+  const text = currentQuery()[parameter] ?? "";
   const key = searchedKey(text, keyspace);
   return (
     <div class="search">
@@ -109,7 +123,8 @@ function Search({ cluster, keyspace }: { cluster: Cluster; keyspace: Keyspace })
         type="search"
         aria-label={`Find a key in ${keyspace.name}`}
         placeholder={`Who owns this ${keyspace.hashFunction === "GIVEN" ? "hash token" : "key"}?`}
-        onInput={(event) => setText(event.currentTarget.value)}
+        value={text}
+        onInput={(event) => setParameter(parameter, event.currentTarget.value)}
       />
       <output>
         {!key.ok && text !== "" && <span class="failure">{key.error}</span>}

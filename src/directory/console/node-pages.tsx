@@ -1,7 +1,6 @@
 // The table of storage nodes, and the page of one node.
 // A node's page shows what the node owns, its load, its hot keys and its recent events.
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { RecentEvents } from "./events.tsx";
@@ -9,8 +8,19 @@ import { NodeKeyspaces, NodeRanges, useHoldings } from "./holdings.tsx";
 import { NodeHotKeys } from "./hot-keys.tsx";
 import type { Holding } from "./model/holdings.tsx";
 import { compareNames } from "./model/paints.tsx";
-import { Command, count, Facts, healthOf, NodeLink, Old, Table, troubleOf } from "./parts.tsx";
+import {
+  Command,
+  count,
+  Facts,
+  healthOf,
+  NodeLink,
+  Old,
+  Table,
+  troubleOf,
+  Unlisted,
+} from "./parts.tsx";
 import type { Cluster, StorageNode } from "./records.tsx";
+import { currentQuery, setParameter } from "./remembered.tsx";
 
 /** A longer table is folded, and gets a filter. */
 const ROWS_MAX = 12;
@@ -65,8 +75,7 @@ function matches(cluster: Cluster, node: StorageNode, filter: string): boolean {
 }
 
 export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
-  const [filter, setFilter] = useState("");
-  const [showsAll, setShowsAll] = useState(false);
+  const { filter = "" } = currentQuery();
   const isLong = cluster.nodes.length > ROWS_MAX;
   const rankOf = ({ nodeId }: StorageNode): number => {
     if (!isLong || troubleOf(cluster, nodeId) === undefined) return 2;
@@ -91,7 +100,7 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
           aria-label="Filter the nodes"
           placeholder="Filter by name, state, address, zone or label"
           value={filter}
-          onInput={(event) => setFilter(event.currentTarget.value)}
+          onInput={(event) => setParameter("filter", event.currentTarget.value)}
         />
       )}
       <Table
@@ -106,24 +115,18 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
           "Labels",
         ]}
         empty={isLong ? "No node matches." : "No storage node has registered."}
-        rows={found
-          .slice(0, showsAll ? undefined : ROWS_MAX)
-          .map((node, at) => [
-            <NodeLink cluster={cluster} nodeId={node.nodeId} />,
-            stateOf(cluster, node),
-            ranges[at],
-            Number(healths[at]?.copies) || "–",
-            loads[at],
-            addressesOf(node),
-            node.zone || "–",
-            labelsOf(node),
-          ])}
+        fold={{ at: ROWS_MAX, name: "nodes" }}
+        rows={found.map((node, at) => [
+          <NodeLink cluster={cluster} nodeId={node.nodeId} />,
+          stateOf(cluster, node),
+          ranges[at],
+          Number(healths[at]?.copies) || "–",
+          loads[at],
+          addressesOf(node),
+          node.zone || "–",
+          labelsOf(node),
+        ])}
       />
-      {found.length > ROWS_MAX && (
-        <button aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
-          {showsAll ? `Show the first ${ROWS_MAX}` : `Show all ${count(found.length, "node")}`}
-        </button>
-      )}
     </section>
   );
 }
@@ -138,14 +141,15 @@ interface PageProps {
 export function NodePage(props: PageProps): VNode {
   const { cluster, nodeId } = props;
   const node = cluster.nodes.find((one) => one.nodeId === nodeId);
-  if (node === undefined) return <p class="quiet">No node {printableLine(nodeId)} is listed.</p>;
+  if (node === undefined) return <Unlisted cluster={cluster} what="node" name={nodeId} />;
   return <ListedNode key={nodeId} {...props} node={node} />;
 }
 
 function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: StorageNode }): VNode {
   const holdings = useHoldings(cluster, node);
   const held = holdings.value?.held ?? [];
-  const chosen = held.find((one) => one.keyspace.name === keyspace) ?? held[0];
+  const chosen = held.find((one) => one.keyspace.name === (keyspace ?? one.keyspace.name));
+  const linked = cluster.keyspaces.find(({ name }) => name === keyspace);
   const old = <Old asOf={[cluster.asOfMs, holdings.asOfMs]} />;
   const ownedCount = rangesOf(cluster, node);
   const rangeIds = new Set(held.flatMap(({ ranges }) => ranges.map(({ rangeId }) => rangeId)));
@@ -172,6 +176,16 @@ function ListedNode({ cluster, keyspace, node, nodeId }: PageProps & { node: Sto
           line={commandLine(node.draining === true ? "node undrain" : "node drain", [nodeId])}
         />
       </section>
+      {keyspace !== undefined && linked === undefined && (
+        <Unlisted cluster={cluster} what="keyspace" name={keyspace} />
+      )}
+      {linked?.uncounted === false && holdings.value !== undefined && chosen === undefined && (
+        <section role="status">
+          <h2>
+            This node owns no range in {keyspace}. {old}
+          </h2>
+        </section>
+      )}
       <NodeKeyspaces node={node} holdings={holdings} chosen={chosen} old={old} />
       {chosen !== undefined && (
         <NodeRanges cluster={cluster} nodeId={nodeId} holding={chosen} old={old} />

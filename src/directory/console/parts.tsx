@@ -6,6 +6,7 @@ import { printableLine } from "../../common/base/text/printable.ts";
 import { type Polled, queryText } from "./api.tsx";
 import { COLOURS } from "./model/paints.tsx";
 import type { Cluster, Keyspace, NodeHealth, Query } from "./records.tsx";
+import { currentQuery, setParameter } from "./remembered.tsx";
 
 const STATE_LEVELS: Readonly<Record<string, string>> = {
   unreachable: "critical",
@@ -96,15 +97,57 @@ export function Old({ asOf }: { asOf: readonly (number | undefined)[] }): VNode 
   return <span class="tag old">old: as of {timeText(Math.min(...times))} UTC</span>;
 }
 
+/** Says that a link names something which does not exist. */
+export function Missing(props: {
+  what: string;
+  name: string;
+  children?: ComponentChildren;
+}): VNode {
+  const { children, name, what } = props;
+  return (
+    <section role="status">
+      <h2>
+        {name === ""
+          ? `This link names no ${what}.`
+          : `There is no ${what} ${printableLine(name)}.`}
+      </h2>
+      {children}
+      <a href={linkTo({ page: "map" })}>Open the map</a>
+    </section>
+  );
+}
+
+/** For a name that the console's lists lack. They may be old, or cut short. */
+export function Unlisted(props: {
+  cluster: Cluster;
+  what: "keyspace" | "node";
+  name: string;
+}): VNode {
+  const { cluster, name, what } = props;
+  const isCut = cluster.isCut[what];
+  return (
+    <Missing what={what} name={isCut ? `${name} among the first 1,000` : name}>
+      <Old asOf={[cluster.asOfMs]} />
+      <p class="quiet">
+        {isCut
+          ? "The console lists no others."
+          : "It may have been removed, or your credential may not cover it."}
+      </p>
+    </Missing>
+  );
+}
+
 export function Table(props: {
   head: readonly string[];
   rows: readonly (readonly ComponentChildren[])[];
   empty: string;
-  /** A longer table shows only this many rows, until a button unfolds it. */
-  foldAt?: number;
+  /** A longer table shows only `at` rows, until a button unfolds it. `name` is for the URL. */
+  fold?: { readonly at: number; readonly name: string };
 }): VNode {
-  const { foldAt = Infinity, rows } = props;
-  const [showsAll, setShowsAll] = useState(false);
+  const { fold, rows } = props;
+  const foldAt = fold?.at ?? Infinity;
+  const parameter = `all.${fold?.name}`;
+  const showsAll = currentQuery()[parameter] !== undefined;
   if (rows.length === 0) return <p class="quiet">{props.empty}</p>;
   return (
     <div class="scroll">
@@ -127,7 +170,10 @@ export function Table(props: {
         </tbody>
       </table>
       {rows.length > foldAt && (
-        <button aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
+        <button
+          aria-expanded={showsAll}
+          onClick={() => setParameter(parameter, showsAll ? "" : "true")}
+        >
           {showsAll ? `Show the first ${foldAt}` : `Show all ${rows.length.toLocaleString("en")}`}
         </button>
       )}

@@ -7,7 +7,17 @@ import { freshOf, usePolled } from "./api.tsx";
 import { History } from "./history.tsx";
 import { RangeLoad } from "./load.tsx";
 import { spanText } from "./model/bounds.tsx";
-import { Command, Facts, Failure, isHashed, linkTo, NodeLink, Old, seconds } from "./parts.tsx";
+import {
+  Command,
+  Facts,
+  Failure,
+  isHashed,
+  linkTo,
+  Missing,
+  NodeLink,
+  Old,
+  seconds,
+} from "./parts.tsx";
 import type { Bucket, Cluster, Descriptor, StorageNode } from "./records.tsx";
 
 interface RangeAnswer {
@@ -18,6 +28,12 @@ interface RangeAnswer {
 export function RangePage({ cluster, rangeId }: { cluster: Cluster; rangeId: string }): VNode {
   const answer = usePolled<RangeAnswer>("v1/directory/getRange", { rangeId });
   const { value, problem } = answer;
+  if (problem?.reason === "INVALID")
+    return (
+      <Missing what="range" name={rangeId}>
+        <Failure of={answer} />
+      </Missing>
+    );
   if (value === undefined && problem?.reason !== "NOT_FOUND") return <Failure of={answer} />;
   const version = value?.range.descriptor.descriptorRevision ?? "retired";
   const asOfMs = answer.asOfMs ?? cluster.asOfMs;

@@ -209,6 +209,8 @@ export interface Cluster {
   readonly asOfMs: number | undefined;
   readonly keyspaces: readonly Keyspace[];
   readonly nodes: readonly StorageNode[];
+  /** The cluster has more of these than the console lists. */
+  readonly isCut: Readonly<Record<"keyspace" | "node", boolean>>;
   /** These two are by node id. */
   readonly healths: ReadonlyMap<string, NodeHealth>;
   readonly paints: ReadonlyMap<string, number>;

@@ -305,9 +305,11 @@ test("hundreds of nodes are folded, and can be filtered", async () => {
     await route.fulfill({ json: { ...list, nodes: many } });
   });
   const rows = page.getByRole("row", { name: /^p\d/ });
-  await page.getByRole("button", { name: "Show all 300 nodes" }).waitFor();
+  await page.getByRole("button", { name: "Show all 300" }).waitFor();
   expect(await rows.count()).toBe(12);
   await page.getByLabel("Filter the nodes").fill("p29");
+  await expect.poll(() => rows.count(), { timeout: WAIT_MS }).toBe(11);
+  await page.reload();
   await expect.poll(() => rows.count(), { timeout: WAIT_MS }).toBe(11);
   await page.unrouteAll({ behavior: "wait" });
 });
