@@ -88,6 +88,8 @@ export interface AdminServer {
 
 /** Nothing here takes a body; requests that carry one are refused early. */
 const BODY_BYTES_MAX = 1_024;
+/** A span's two keys may take 16 KiB of a URL in hex, which is all that Node allows by default. */
+export const HEAD_BYTES_MAX: number = Math.max(32 * 1_024, maxHeaderSize);
 const REQUEST_TIMEOUT_MS = 10_000;
 /** Load balancers and Prometheus ask under names of their own choice, and learn no keys here. */
 const UNDER_ANY_NAME: ReadonlySet<string> = new Set(["/livez", "/readyz", "/metrics"]);
@@ -116,6 +118,7 @@ export async function serveSurface(
   const { guard } = options;
   const app = fastify({
     ...(guard === undefined ? {} : { serverFactory: guard.createServer }),
+    http: { maxHeaderSize: HEAD_BYTES_MAX },
     bodyLimit: BODY_BYTES_MAX,
     forceCloseConnections: true,
     requestTimeout: REQUEST_TIMEOUT_MS,
@@ -277,7 +280,7 @@ function addErrorHandlers(app: FastifyInstance, { api, onError }: SurfaceOptions
 const UNPARSED: Readonly<Record<string, readonly [status: number, message: string]>> = {
   HPE_HEADER_OVERFLOW: [
     431,
-    `the URL and headers exceed ${maxHeaderSize} bytes; send less at once`,
+    `the URL and headers exceed ${HEAD_BYTES_MAX} bytes; send less at once`,
   ],
   ERR_HTTP_REQUEST_TIMEOUT: [408, "the request did not arrive in time; send it without pauses"],
 };

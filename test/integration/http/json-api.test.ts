@@ -100,7 +100,7 @@ test("serves and documents every read, and nothing else", async () => {
 
 test.each([
   ["GET /v1/directory/lookup?key=a b HTTP/1.1", 400],
-  [`GET /v1/directory/lookup?key=${"k".repeat(17_000)} HTTP/1.1`, 431],
+  [`GET /v1/directory/lookup?key=${"k".repeat(33_000)} HTTP/1.1`, 431],
   ["GET /%zz HTTP/1.1", 400],
   ["POST /v1/directory/lookup HTTP/1.1", 404],
   ["PURGE / HTTP/1.1", 404],

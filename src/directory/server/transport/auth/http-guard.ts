@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { Socket } from "node:net";
 import { byLabel, seriesText } from "../../../admin/metrics.ts";
 import type { Series } from "../../../admin/series.ts";
-import type { HttpGuard } from "../../../admin/server.ts";
+import { HEAD_BYTES_MAX, type HttpGuard } from "../../../admin/server.ts";
 import { defined } from "../../../../common/base/assert.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { type Identity, identityText } from "../../../../common/tls/identity.ts";
@@ -79,7 +79,7 @@ function tlsServer(
   connections: WeakMap<Socket, Presented>,
   handler: RequestListener,
 ): Server {
-  const server = createServer(handler);
+  const server = createServer({ maxHeaderSize: HEAD_BYTES_MAX }, handler);
   const [parse] = server.listeners("connection") as ((socket: Socket) => void)[];
   const handshake = security.trust.acceptor("http/1.1", "http");
   const handshaking = new Set<Socket>();
