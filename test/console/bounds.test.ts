@@ -3,7 +3,13 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as cli from "../../src/cli/render/keys.ts";
 import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { boundText, searchedKey, spanText } from "../../src/directory/console/model/bounds.tsx";
+import {
+  boundText,
+  searchedKey,
+  shortened,
+  shortSpanText,
+  spanText,
+} from "../../src/directory/console/model/bounds.tsx";
 
 const keys = fc.oneof(
   fc.uint8Array({ minLength: 1, maxLength: 12 }),
@@ -44,4 +50,15 @@ test("a keyspace of given hash tokens is searched by the decimal form that it sh
   expect(hexOf("hex:4000000000000000", "GIVEN")).toBe("4000000000000000");
   expect(hexOf("alice", "GIVEN")).toMatch(/decimal/);
   expect(hexOf("12", "XXH64")).toBe("3132");
+});
+
+test("a long text loses its middle and no half of a character, and the longest name stays", () => {
+  expect(shortened("n".repeat(64))).toBe("n".repeat(64));
+  expect(shortened(`a${"😀".repeat(40)}z`)).toBe(`a${"😀".repeat(9)}…${"😀".repeat(9)}z`);
+});
+
+test("each bound of a span is shortened alone, even if it holds a comma", () => {
+  const keyOf = (text: string): { hex: string } => ({ hex: bytesToHex(utf8ToBytes(text)) });
+  const span = { startKey: keyOf("a, b"), endKey: keyOf(`${"k".repeat(99)}z`) };
+  expect(shortSpanText(span, false)).toBe(`[a\\x2c b, ${"k".repeat(20)}…${"k".repeat(19)}z)`);
 });

@@ -4,7 +4,7 @@
 import type { VNode } from "preact";
 import { durationToText } from "../../common/base/text/duration-text.ts";
 import { type Polled, useAnswers, usePolledAll } from "./api.tsx";
-import { spanText } from "./model/bounds.tsx";
+import { shortSpanText } from "./model/bounds.tsx";
 import { type ServerFigures, serverFigures, serverState } from "./model/servers.tsx";
 import {
   Command,
@@ -148,5 +148,7 @@ function heldBy(shard: number, keyspace: Keyspace): string[] {
   const { name, kind, spans } = keyspace;
   return spansOf(keyspace)
     .filter(({ group }) => group === shard)
-    .map(({ span }) => (spans.length === 0 ? name : `${name} ${spanText(span, kind === "HASH")}`));
+    .map(({ span }) =>
+      spans.length === 0 ? name : `${name} ${shortSpanText(span, kind === "HASH")}`,
+    );
 }

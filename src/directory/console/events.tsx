@@ -45,13 +45,13 @@ export function RecentEvents({ cluster, of }: { cluster: Cluster; of?: Subject }
           event.keyspace,
           event.group,
           rangesOf(event),
-          <>
+          <span class="long">
             {eventText(event)}{" "}
             {event.reason !== "" && <small>({printableLine(event.reason)})</small>}
             {of !== undefined && concerns(event, of) === "perhaps" && (
               <small> – this node may be one of them</small>
             )}
-          </>,
+          </span>,
         ])}
       />
     </section>

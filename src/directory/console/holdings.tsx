@@ -5,10 +5,19 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { readOnce } from "./api.tsx";
 import { useLoad } from "./load.tsx";
-import { spanText } from "./model/bounds.tsx";
 import { type Ask, findHoldings, type Holding, type Holdings } from "./model/holdings.tsx";
 import { BUSIEST_MAX, whyUnknown } from "./model/loads.tsx";
-import { Command, count, Failure, KeyspaceLink, linkTo, RangeLink, Table } from "./parts.tsx";
+import {
+  Bounds,
+  Command,
+  count,
+  Failure,
+  KeyspaceLink,
+  linkTo,
+  RangeLink,
+  Table,
+  wrapOf,
+} from "./parts.tsx";
 import type { Answer, Cluster, Load, StorageNode } from "./records.tsx";
 import { Strip } from "./strip.tsx";
 
@@ -75,6 +84,7 @@ export function NodeKeyspaces(props: {
         rows={held.map((one) => [
           <a
             href={linkTo({ page: "node", id: node.nodeId, keyspace: one.keyspace.name })}
+            class={wrapOf(one.keyspace.name)}
             aria-current={one === chosen}
           >
             {one.keyspace.name}
@@ -143,7 +153,7 @@ export function NodeRanges(props: {
         fold={{ at: ROWS_MAX, name: "ranges" }}
         rows={ranges.map(({ epoch, rangeId, span }) => [
           <RangeLink rangeId={rangeId} />,
-          <code>{spanText(span, kind === "HASH")}</code>,
+          <Bounds span={span} hashed={kind === "HASH"} />,
           epoch,
           rateOf(rangeId) < 0 ? "–" : rateOf(rangeId).toLocaleString("en"),
         ])}

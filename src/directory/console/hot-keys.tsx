@@ -3,9 +3,10 @@
 import type { VNode } from "preact";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
+import { shortened } from "./model/bounds.tsx";
 import type { Holding } from "./model/holdings.tsx";
 import { type HotKey, hotKeys, whyNoHotKeys, whyUnknown } from "./model/loads.tsx";
-import { Command, count, KeyspaceLink, NodeLink, RangeLink, Table } from "./parts.tsx";
+import { Command, count, KeyspaceLink, Long, NodeLink, RangeLink, Table } from "./parts.tsx";
 import type { Answer, Cluster, Keyspace, Load } from "./records.tsx";
 import { currentQuery, setParameter } from "./remembered.tsx";
 
@@ -34,7 +35,7 @@ export function KeyspaceHotKeys(props: {
         <small>
           {hottest === undefined
             ? none
-            : `${printableLine(hottest.text)} has ${hottest.percent}% of the requests`}
+            : `${shortened(printableLine(hottest.text))} has ${hottest.percent}% of the requests`}
         </small>
       </summary>
       <Table
@@ -88,7 +89,9 @@ export function NodeHotKeys({
 
 function cells(key: HotKey, place: VNode): (VNode | string)[] {
   return [
-    <code>{printableLine(key.text)}</code>,
+    <code>
+      <Long text={key.text} />
+    </code>,
     <RangeLink rangeId={key.rangeId} />,
     place,
     key.requestsPerSecond.toLocaleString("en"),

@@ -13,6 +13,7 @@ import {
   count,
   Facts,
   healthOf,
+  Long,
   NodeLink,
   Old,
   Table,
@@ -122,9 +123,9 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
           ranges[at],
           Number(healths[at]?.copies) || "–",
           loads[at],
-          addressesOf(node),
+          <Long text={addressesOf(node)} />,
           node.zone || "–",
-          labelsOf(node),
+          <Long text={labelsOf(node)} />,
         ])}
       />
     </section>

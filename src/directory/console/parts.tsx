@@ -4,10 +4,12 @@ import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { type Polled, queryText } from "./api.tsx";
+import { boundTexts, shortened } from "./model/bounds.tsx";
 import { COLOURS } from "./model/paints.tsx";
-import type { Cluster, Keyspace, NodeHealth, Query } from "./records.tsx";
+import type { Cluster, Keyspace, NodeHealth, Query, Span } from "./records.tsx";
 import { currentQuery, setParameter } from "./remembered.tsx";
 
+const LONG_WORD = /\S{25}/;
 const STATE_LEVELS: Readonly<Record<string, string>> = {
   unreachable: "critical",
   silent: "warning",
@@ -72,7 +74,9 @@ export function NodeLink(props: { cluster: Cluster; nodeId: string | undefined }
       {nodeId === undefined ? (
         "unowned"
       ) : (
-        <a href={linkTo({ page: "node", id: nodeId })}>{printableLine(nodeId)}</a>
+        <a class={wrapOf(nodeId)} href={linkTo({ page: "node", id: nodeId })}>
+          {printableLine(nodeId)}
+        </a>
       )}
     </span>
   );
@@ -83,7 +87,11 @@ export function RangeLink({ rangeId }: { rangeId: string }): VNode {
 }
 
 export function KeyspaceLink({ name, text = name }: { name: string; text?: string }): VNode {
-  return <a href={linkTo({ page: "map", keyspace: name })}>{text}</a>;
+  return (
+    <a class={wrapOf(text)} href={linkTo({ page: "map", keyspace: name })}>
+      {text}
+    </a>
+  );
 }
 
 export function Failure({ of: { problem } }: { of: Polled<unknown> }): VNode | null {
@@ -195,27 +203,71 @@ export function Facts({ of }: { of: Readonly<Record<string, ComponentChildren>> 
 }
 
 function printable(child: ComponentChildren): ComponentChildren {
-  return typeof child === "string" ? printableLine(child) : child;
+  return typeof child === "string" ? (
+    <span class={wrapOf(child)}>{printableLine(child)}</span>
+  ) : (
+    child
+  );
+}
+
+/** The class that lets a long word wrap within a table, where short ones must stay whole. */
+export function wrapOf(text: string): string | undefined {
+  return LONG_WORD.test(text) ? "long" : undefined;
+}
+
+/** Users' text of any length. If it is shortened, a button copies the whole. */
+export function Long({ text }: { text: string }): VNode {
+  const [selected, setSelected] = useState("");
+  const whole = printableLine(text);
+  const short = shortened(whole);
+  return (
+    <span class={wrapOf(short)}>
+      <span>{selected === whole ? whole : short}</span>
+      {short !== whole && <Copy text={whole} label={short} onSelect={() => setSelected(whole)} />}
+    </span>
+  );
+}
+
+export function Bounds({ hashed, span }: { span: Span | undefined; hashed: boolean }): VNode {
+  const [start = "", end = ""] = boundTexts(span, hashed);
+  return (
+    <code>
+      [<Long text={start} />, <Long text={end} />)
+    </code>
+  );
 }
 
 /** A command to copy. Build it with `commandLine` if it holds a name. */
 export function Command({ line }: { line: string }): VNode {
-  const [copied, setCopied] = useState("");
-  const copy = async (code: Element | null): Promise<void> => {
-    try {
-      await navigator.clipboard.writeText(line);
-      setCopied(line);
-    } catch {
-      // Browsers offer the clipboard only on localhost and over HTTPS.
-      if (code !== null) getSelection()?.selectAllChildren(code);
-    }
-  };
   return (
     <div class="command">
       <code>{line}</code>
-      <button onClick={(event) => void copy(event.currentTarget.previousElementSibling)}>
-        {copied === line ? "Copied" : "Copy"}
-      </button>
+      <Copy text={line} label={line} />
     </div>
+  );
+}
+
+/** Without a clipboard, it selects the element before it, which must then show the whole text. */
+function Copy(props: { text: string; label: string; onSelect?: () => void }): VNode {
+  const { label, onSelect, text } = props;
+  const [copied, setCopied] = useState("");
+  const copy = async (shown: Element | null): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(text);
+      setCopied(text);
+    } catch {
+      // Browsers offer the clipboard only on localhost and over HTTPS.
+      onSelect?.();
+      if (shown !== null) getSelection()?.selectAllChildren(shown);
+    }
+  };
+  const word = copied === text ? "Copied" : "Copy";
+  return (
+    <button
+      aria-label={`${word} ${label}`}
+      onClick={(event) => void copy(event.currentTarget.previousElementSibling)}
+    >
+      {word}
+    </button>
   );
 }

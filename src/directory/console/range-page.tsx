@@ -6,8 +6,8 @@ import { printableLine } from "../../common/base/text/printable.ts";
 import { freshOf, usePolled } from "./api.tsx";
 import { History } from "./history.tsx";
 import { RangeLoad } from "./load.tsx";
-import { spanText } from "./model/bounds.tsx";
 import {
+  Bounds,
   Command,
   Facts,
   Failure,
@@ -94,7 +94,7 @@ function Present(props: {
       )}
       <Facts
         of={{
-          [hashed ? "Hash tokens" : "Keys"]: <code>{spanText(descriptor.span, hashed)}</code>,
+          [hashed ? "Hash tokens" : "Keys"]: <Bounds span={descriptor.span} hashed={hashed} />,
           Owner: <NodeLink cluster={cluster} nodeId={owner?.nodeId} />,
           Epoch: descriptor.epoch,
           Lease: owner === undefined ? "–" : lease,

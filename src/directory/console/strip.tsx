@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { usePolled } from "./api.tsx";
 import { LoadBars } from "./load.tsx";
-import { boundText, spanText } from "./model/bounds.tsx";
+import { boundText, shortened, shortSpanText } from "./model/bounds.tsx";
 import { COLOURS, compareNames, PATTERNS } from "./model/paints.tsx";
 import { NAMED_MAX, ownersText, type Share, sharesOf } from "./model/shares.tsx";
 import {
@@ -42,7 +42,7 @@ interface Props {
 function describe(bucket: Bucket, hashed: boolean): string {
   const isOne = bucket.rangeCount === "1";
   const what = isOne ? `Range ${bucket.firstRangeId}` : count(bucket.rangeCount, "range");
-  return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${ownersText(bucket)}`);
+  return printableLine(`${what} ${shortSpanText(bucket.span, hashed)}: ${ownersText(bucket)}`);
 }
 
 function targetOf(keyspace: string, { rangeCount, firstRangeId, span }: Bucket): string {
@@ -71,7 +71,7 @@ export function Strip({ cluster, keyspace, load, start, end, nodeId }: Props): V
   const caption = summary.value === undefined ? "" : `${count(total, "range")}. ${hint}`;
   return (
     <div>
-      {cluster.asOfMs === undefined && <Old asOf={[summary.asOfMs]} />}
+      <Old asOf={[summary.asOfMs]} />
       <LoadBars load={load} buckets={buckets} />
       <div
         class="strip"
@@ -97,9 +97,9 @@ export function Strip({ cluster, keyspace, load, start, end, nodeId }: Props): V
                 data-chosen={nodeId === undefined ? undefined : nodeId === share.nodeId}
                 style={{ flexGrow: share.rangeCount }}
               >
-                {buckets.length <= LABELLED_BUCKETS_MAX &&
-                  bucket.rangeCount === "1" &&
-                  share.nodeId}
+                {buckets.length <= LABELLED_BUCKETS_MAX && bucket.rangeCount === "1" && (
+                  <b>{share.nodeId}</b>
+                )}
               </span>
             ))}
           </a>
@@ -120,7 +120,7 @@ function Axis({ buckets, hashed }: { buckets: readonly Bucket[]; hashed: boolean
   const shift = middle === 0 ? 0 : 3 * (middle / buckets.length - 0.5);
   const label = (text: string, flexGrow: number): VNode => (
     <code style={{ flexGrow }} title={text}>
-      {text}
+      {shortened(text)}
     </code>
   );
   return (
@@ -188,7 +188,7 @@ function Shards({
     <div class="shards">
       {spans.map((one) => {
         const flexGrow = homes.filter((home) => home === one).length;
-        const text = `shard ${one.group} ${spanText(one.span, isHashed(cluster, keyspace))}`;
+        const text = `shard ${one.group} ${shortSpanText(one.span, isHashed(cluster, keyspace))}`;
         return (
           flexGrow > 0 && (
             <small style={{ flexGrow }} title={text}>

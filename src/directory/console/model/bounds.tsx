@@ -7,6 +7,26 @@ import { textToKey } from "../../../common/keys/text.ts";
 import { textToToken, tokenToKey } from "../../../common/keys/token.ts";
 import type { Key, Keyspace, Span } from "../records.tsx";
 
+/** The longest name has this many characters, so no name is ever shortened. */
+const WHOLE_CHARS_MAX = 64;
+const KEPT_CHARS = 20;
+
+/** Keys often differ only at their ends, so a long text loses its middle. */
+export function shortened(text: string): string {
+  if (text.length <= WHOLE_CHARS_MAX) return text;
+  // A cut may fall within a surrogate pair, whose remaining half is no character.
+  return `${text.slice(0, KEPT_CHARS)}…${text.slice(-KEPT_CHARS)}`.replaceAll(/\p{Cs}/gu, "");
+}
+
+/** The two bounds of `spanText`, which escapes the commas within them. */
+export function boundTexts(span: Span | undefined, isHashed: boolean): string[] {
+  return spanText(span, isHashed).slice(1, -1).split(", ");
+}
+
+export function shortSpanText(span: Span | undefined, isHashed: boolean): string {
+  return `[${boundTexts(span, isHashed).map(shortened).join(", ")})`;
+}
+
 /** `open` stands for a bound that is absent or empty. */
 export function boundText(key: Key | undefined, open: string, isHashed: boolean): string {
   const bytes = bytesOf(key);
