@@ -45,7 +45,7 @@ export async function fillWithLongNames(cluster: RealCluster): Promise<LongNames
   const send = (): Promise<unknown> =>
     routes.withOwner(HOT_KEY, ({ claim }) => there(nodes[0]).run(claim, () => "ok"));
   const route = await verbs.must(`route ${keyOf("b")} --keyspace ${KEYSPACE}`);
-  const [rangeId] = there(/\b\d+\.\d+\.\d+\b/.exec(route));
+  const rangeId = there(/\b\d+\.\d+\.\d+\b/.exec(route))[0];
   const traffic = setInterval(() => void send().catch(() => {}), 100);
   const hex = (last: string): string => Buffer.from(keyOf(last)).toString("hex");
   return {

@@ -34,6 +34,10 @@ beforeAll(async () => {
   cluster = await RealCluster.start(3, () => ({ raft }));
   names = await fillWithLongNames(cluster);
   browser = await launchBrowser();
+  tabs = await openTabs(1);
+  for (const [view, page] of tabs) {
+    for (const selector of LOADED[view]) await page.locator(selector).first().waitFor();
+  }
 });
 
 afterAll(async () => {
@@ -83,10 +87,6 @@ async function expectOld(...views: View[]): Promise<void> {
 }
 
 test("healthy", async () => {
-  tabs = await openTabs(1);
-  for (const [view, page] of tabs) {
-    for (const selector of LOADED[view]) await page.locator(selector).first().waitFor();
-  }
   await tour(/^Healthy/);
 });
 
