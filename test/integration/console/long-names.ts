@@ -72,7 +72,8 @@ const LAYOUT_FAULTS = `[
   ...[...document.querySelectorAll("section, .banner")].map((card) =>
     card.scrollWidth > card.clientWidth && "spills: " + card.textContent.slice(0, 30)),
   ...[...document.querySelectorAll(".scroll")].map((table) =>
-    table.scrollWidth > Math.max(table.clientWidth, 1100) && "wide: " + table.textContent.slice(0, 30)),
+    table.scrollWidth > Math.max(table.clientWidth, 1100) &&
+      "wide: " + table.textContent.slice(0, 30)),
   ...[...document.querySelectorAll("td, dd, h2, summary, output")].map((part) =>
     part.offsetHeight > 300 && "tall: " + part.textContent.slice(0, 30)),
 ].filter(Boolean)`;
