@@ -1,6 +1,7 @@
 // `cadastre top watchers`: who watches, the slow readers first.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { keysView } from "../../../src/cli/verbs/top/load.ts";
 import { ok } from "../../../src/common/base/result.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import type { WatchStatus } from "../../../src/common/wire/api.ts";
@@ -51,4 +52,12 @@ test("a limit says how many there are beside, and scripts get everything", async
   const watch = { peer: SLOW.peer, keyspace: "orders", nodeId: null, revisionsBehind: 5_000 };
   expect(JSON.parse(out)).toMatchObject({ total: 1, watches: [watch] });
   expect((await runVerb(serving([]), ["top", "watchers"])).out).toBe("0 watches open.\n");
+});
+
+test("the shares of ten keys at a rounded rate do not add up to 110", () => {
+  const key = { key: utf8ToBytes("k"), rangeId: "1.2.0", nodeId: "a", requestsPerSecond: 1 };
+  const keyspace = { name: "kv", kind: "range" };
+  const load = { keyspace, requestsPerSecond: 9, keys: Array(10).fill(key), nodes: [] };
+  const text = keysView(load as never, false).text();
+  expect(text.match(/\d+%/g)).toEqual(Array(10).fill("10%"));
 });

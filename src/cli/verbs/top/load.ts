@@ -1,5 +1,6 @@
 // `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
 // holds. All come from one GetLoad call per shard of the keyspace.
+import { percentagesOfRate } from "../../../common/base/text/percentages.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { GROWTH_VERSION, upgradeNeededText } from "../../../common/base/cluster-version.ts";
 import { type Headroom, headroomOf } from "../../../common/base/headroom.ts";
@@ -109,11 +110,15 @@ export const rangesView: LoadView = (load, color) => {
       })),
     }),
     text: () => {
-      const rows = load.ranges.map(({ isAppendOnly, nodeId, rangeId, rates, span, splitKey }) => [
+      const cells = rateCells(
+        load,
+        load.ranges.map(({ rates }) => rates.requests),
+      );
+      const rows = load.ranges.map(({ isAppendOnly, nodeId, rangeId, span, splitKey }, at) => [
         rangeId,
         spanText(span, kind),
         nodeId || "-",
-        ...rateCells(load, rates.requests),
+        ...cells(at),
         isAppendOnly ? "append-only: add buckets" : splitKey ? keyText(splitKey, kind) : "-",
       ]);
       return tableText(load, ["RANGE", "SPAN", "OWNER", "REQ/S", "SHARE", "SPLIT AT"], rows, color);
@@ -134,11 +139,15 @@ export const keysView: LoadView = (load, color) => {
       })),
     }),
     text: () => {
-      const rows = load.keys.map(({ key, name, nodeId, rangeId, requestsPerSecond }) => [
+      const cells = rateCells(
+        load,
+        load.keys.map((one) => one.requestsPerSecond),
+      );
+      const rows = load.keys.map(({ key, name, nodeId, rangeId }, at) => [
         name === undefined ? unnamedText(key, load.keyspace) : keyText(name, "range"),
         rangeId,
         nodeId || "-",
-        ...rateCells(load, requestsPerSecond),
+        ...cells(at),
       ]);
       return tableText(load, ["KEY", "RANGE", "OWNER", "REQ/S", "SHARE"], rows, color);
     },
@@ -155,10 +164,11 @@ export const tenantsView: LoadView = (load, color) => ({
     tenants: load.tenants.map((one) => ({ ...one, prefix: keyJson(one.prefix, "range") })),
   }),
   text: () => {
-    const rows = load.tenants.map(({ prefix, requestsPerSecond }) => [
-      keyText(prefix, "range"),
-      ...rateCells(load, requestsPerSecond),
-    ]);
+    const cells = rateCells(
+      load,
+      load.tenants.map((one) => one.requestsPerSecond),
+    );
+    const rows = load.tenants.map(({ prefix }, at) => [keyText(prefix, "range"), ...cells(at)]);
     return tableText(load, ["TENANT", "REQ/S", "SHARE"], rows, color);
   },
 });
@@ -249,8 +259,10 @@ function tableText(
   return [head, ...(rows.length === 0 ? [] : tableLines(columns, rows, { color }))].join("\n");
 }
 
-function rateCells({ requestsPerSecond }: KeyspaceLoad, rate: number): string[] {
-  return [groupDigits(rate), percent(rate / Math.max(1, requestsPerSecond))];
+/** Returns the rate and the share of each row. */
+function rateCells(load: KeyspaceLoad, rates: readonly number[]): (at: number) => string[] {
+  const percents = percentagesOfRate(rates, load.requestsPerSecond);
+  return (at) => [groupDigits(rates[at] ?? 0), `${percents[at]}%`];
 }
 
 function percent(share: number): string {

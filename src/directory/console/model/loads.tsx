@@ -5,7 +5,7 @@ import { unnamedKeyText } from "../../../common/keys/bound-text.ts";
 import { keyToText } from "../../../common/keys/text.ts";
 import type { Answer, BusyKey, Keyspace, Load, Query } from "../records.tsx";
 import { boundText } from "./bounds.tsx";
-import { percentages } from "./shares.tsx";
+import { percentagesOfRate } from "../../../common/base/text/percentages.ts";
 
 /** A shard's leader reports at most this many ranges, and as many keys. */
 export const BUSIEST_MAX = 200;
@@ -48,9 +48,7 @@ export function hotKeys(
   const keys = sources.flatMap(({ keyspace, load: { value } }) => {
     if (value?.isLeader !== true) return [];
     const rates = value.keys.map((key) => Number(key.requestsPerSecond));
-    // Each rate is a rounded estimate, so together they may exceed the rate of the keyspace.
-    const rest = rates.reduce((left, rate) => left - rate, Number(value.requestsPerSecond));
-    const percents = percentages([...rates, Math.max(0, rest)]);
+    const percents = percentagesOfRate(rates, Number(value.requestsPerSecond));
     return value.keys.map((key, at) => ({
       keyspace: keyspace.name,
       text: hotKeyText(key, keyspace),

@@ -1,5 +1,6 @@
-// Shares of a whole as percentages, and the shares that the owners have in a block of a strip.
-// Percentages that are rounded one by one can add up to over 100, so they are rounded together.
+// The shares that the owners have in a block of a strip, and the text that describes a block by
+// its largest owners.
+import { percentages } from "../../../common/base/text/percentages.ts";
 import type { Bucket } from "../records.tsx";
 
 /** The description of a block, and the legend of a strip with many owners, name only so many. */
@@ -9,19 +10,6 @@ export interface Share {
   readonly nodeId: string | undefined;
   readonly rangeCount: number;
   readonly refusesWrites?: boolean;
-}
-
-/** Whole numbers that add up to 100. The parts with the largest remainders are rounded up. */
-export function percentages(parts: readonly number[]): number[] {
-  const whole = parts.reduce((sum, part) => sum + part, 0);
-  if (whole === 0) return parts.map(() => 0);
-  const floors = parts.map((part) => Math.floor((100 * part) / whole));
-  const missing = 100 - floors.reduce((sum, floor) => sum + floor, 0);
-  const roundedUp = parts
-    .map((part, at) => ({ at, remainder: (100 * part) % whole }))
-    .toSorted((a, b) => b.remainder - a.remainder)
-    .slice(0, missing);
-  return floors.map((floor, at) => floor + Number(roundedUp.some((one) => one.at === at)));
 }
 
 export function sharesOf(bucket: Bucket): readonly Share[] {
