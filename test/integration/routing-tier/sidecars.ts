@@ -95,6 +95,10 @@ export class Sidecars {
     this.#running.delete(id);
   }
 
+  freeze(id: string): void {
+    this.#running.get(id)?.child.kill("SIGSTOP");
+  }
+
   /** Waits until the running sidecars have equal shares, and no range is on its way. */
   async untilBalanced(): Promise<void> {
     const isBalanced = async (): Promise<boolean> => {

@@ -126,9 +126,8 @@ test.each(PROXIES)("%s passes WebSockets, and the sidecar's error for a bad key"
 });
 
 test.each(PROXIES)("%s does not cut a silent stream", async (name) => {
-  // A second stands for HAProxy's timeouts of a minute, and for nginx's default.
-  const shorten = (recipe: string): string =>
-    name === "nginx" ? `proxy_read_timeout 1s;\n${recipe}` : recipe.replaceAll(" 60s", " 1s");
+  // A second stands for the timeouts of a minute.
+  const shorten = (recipe: string): string => recipe.replaceAll(" 60s", " 1s");
   const { port } = await startStockProxy(name, sidecars.ports, TEST_PROCESSES, shorten);
   const socket = new WebSocket(`ws://127.0.0.1:${port}/tenants/k`);
   await once(socket, "message");
@@ -168,6 +167,31 @@ test.each(PROXIES)("%s tells the service that the caller has used TLS", async (n
   const headers = { "x-forwarded-proto": "https" };
   const relayed = await fetch(`http://127.0.0.1:${port}/tenants/k`, { headers });
   expect(relayed.headers.get("x-proto")).toBe("https");
+});
+
+test("nginx applies the access rules of `location /` to streams too", async () => {
+  const guard = (recipe: string): string =>
+    `map $http_x_guarded $realm { "" off; default guarded; }\n${recipe}`.replace(
+      "location / {",
+      "$& auth_basic $realm; auth_basic_user_file /dev/null;",
+    );
+  const { port } = await startStockProxy("nginx", sidecars.ports, TEST_PROCESSES, guard);
+  for (const accept of ["*/*", "text/event-stream"]) {
+    const headers = { accept, "x-guarded": "1" };
+    expect((await fetch(`http://127.0.0.1:${port}/tenants/k`, { headers })).status).toBe(401);
+  }
+});
+
+test("nginx runs an `auth_request` of the `http` block besides its lookup", async () => {
+  const guard = (recipe: string): string =>
+    `auth_request /.guard;\n${recipe}`.replace(
+      "location / {",
+      "location = /.guard { if ($http_x_guarded) { return 403; } return 204; }\n$&",
+    );
+  const { port } = await startStockProxy("nginx", sidecars.ports, TEST_PROCESSES, guard);
+  const headers = { "x-guarded": "1" };
+  expect((await fetch(`http://127.0.0.1:${port}/tenants/k`, { headers })).status).toBe(403);
+  expect(await forwardedShare(port, KEYS.slice(0, 40))).toBe(0);
 });
 
 test("nginx serves although no lookup is answered", async () => {
