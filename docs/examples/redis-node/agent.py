@@ -8,8 +8,6 @@ this one adds rules 7 to 10, with which ranges move between the nodes' Redis ser
 
 import itertools
 import queue
-import re
-import shutil
 import sys
 import threading
 import time
@@ -21,6 +19,7 @@ import redis
 from copies import Receiver, Sender
 from heartbeat import TICKETS_MAX, Node, pb
 from ranges import now_ms
+from redis_log import RedisLog
 from redis_process import RedisProcess
 from redis_store import NOTHING, OWNED, Cluster, RedisStore, Refused, span_of
 from serving import listen, run
@@ -137,18 +136,20 @@ class RedisNode(Node):
     def keep_measuring(self):
         """This reports the space on disk. If memory would run out first, report that instead."""
         store = self.store
+        log = RedisLog(store.process)
         while True:
             began_ms = now_ms()
             time.sleep(5)
-            activity = pb.NodeActivity(free_bytes=shutil.disk_usage(store.process.folder).free)
+            activity = pb.NodeActivity()
             with store.lock:
-                info = store.process.call("INFO", "persistence")
+                log.maintain()
                 for range_id, count in store.requests.most_common(10_000):
                     size = store.network_bytes[range_id]
                     activity.ranges.add(id=range_id, requests=count, network_bytes=size)
                 store.requests.clear()
                 store.network_bytes.clear()
-            activity.stored_bytes = int(re.search(rb"aof_current_size:(\d+)", info)[1])
+            activity.free_bytes = log.room_bytes
+            activity.stored_bytes = log.data_bytes
             activity.elapsed_ms = now_ms() - began_ms
             with self.lock:
                 self.activity = activity

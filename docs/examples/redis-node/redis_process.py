@@ -10,6 +10,7 @@ import signal
 import socket
 import subprocess
 import time
+from pathlib import Path
 
 import redis
 
@@ -17,13 +18,16 @@ PR_SET_PDEATHSIG = 1
 # A Redis that answers nothing for this long counts as dead.
 HUNG_SECONDS = 30
 # Without requirepass, Redis would run a sender's commands as the default user after a failed login.
+# The agent begins the rewrites of the log: see redis_log.py.
 CONFIG = """
 bind 127.0.0.1
 port {port}
 requirepass {password}
 appendonly yes
 appendfsync always
+auto-aof-rewrite-percentage 0
 save ""
+loglevel warning
 logfile redis.log
 """
 
@@ -45,6 +49,8 @@ class RedisProcess:
         except BlockingIOError:
             logging.warning("waiting for the process that uses %s to end", folder)
             fcntl.flock(lock, fcntl.LOCK_EX)
+        for unfinished in Path(folder).glob("temp-rewriteaof-*.aof"):
+            unfinished.unlink()  # A Redis that is killed during a rewrite leaves this file behind.
         with socket.create_server(("127.0.0.1", 0)) as probe:
             self.port = probe.getsockname()[1]
         password = secrets.token_hex()

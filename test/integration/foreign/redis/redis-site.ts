@@ -10,7 +10,7 @@ import { freshFolder } from "../../../kit/processes/cleanups.ts";
 import type { RealCluster } from "../../../kit/processes/cluster.ts";
 import { eventually, pace, until, WAIT_MS } from "../../../kit/processes/waiting.ts";
 import { there } from "../../../there.ts";
-import { type ExampleNode, Site } from "../node-site.ts";
+import { type Command, type ExampleNode, Site } from "../node-site.ts";
 import { findPython } from "../python.ts";
 
 export interface Example {
@@ -26,10 +26,12 @@ export interface Load {
   readonly readBack: () => Promise<void>;
 }
 
-interface SiteOptions {
+export interface SiteOptions {
   readonly tls?: TlsOptions;
   /** Runs agent.py as a user does. The test then cannot hold it, or look into its Redis. */
   readonly isPlain?: boolean;
+  /** Gives each agent a disk of this size, in a mount namespace of its own. */
+  readonly diskMiB?: number;
 }
 
 export const LEASE_MS = 3_000;
@@ -59,10 +61,12 @@ export class RedisSite extends Site {
   readonly #holds = freshFolder();
   readonly #agents = new Map<string, ExampleNode>();
 
-  constructor(example: Example, cluster: RealCluster, { isPlain, tls }: SiteOptions = {}) {
+  constructor(example: Example, cluster: RealCluster, options: SiteOptions = {}) {
+    const { diskMiB, isPlain, tls } = options;
     const held = path.join(import.meta.dirname, "held_agent.py");
     const script = isPlain === true ? path.join(example.folder, "agent.py") : held;
-    super([example.python, script], cluster, tls);
+    const agent: Command = [example.python, script];
+    super(diskMiB === undefined ? agent : onOwnDisk(agent, diskMiB), cluster, tls);
     this.#example = example;
   }
 
@@ -176,6 +180,13 @@ export class RedisSite extends Site {
       },
     };
   }
+}
+
+/** The node's id follows the agent's two words. */
+function onOwnDisk(agent: Command, diskMiB: number): Command {
+  const mount = `mkdir "$3.redis" && mount -t tmpfs -o size=${diskMiB}m none "$3.redis"`;
+  const shell = ["sh", "-c", `${mount} && exec "$@"`, "sh"];
+  return ["unshare", "--map-root-user", "--mount", ...shell, ...agent];
 }
 
 /** An outer PYTHONPATH stays, so that the tests can be run with another version of redis-py. */
