@@ -63,8 +63,8 @@ spec:
       serviceAccountName: tenants
       # The ranges leave first, then the port drains, and then the service stops.
       # That usually takes seconds. A service that starts slowly needs more, because the other pods
-      # restart theirs in turn. Keep this equal to --stop-timeout below.
-      terminationGracePeriodSeconds: 180
+      # restart theirs in turn. Keep this equal to --stop-timeout plus the preStop pause below.
+      terminationGracePeriodSeconds: 185
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
       # This makes the pod's pause process PID 1, which reaps the workers of a crashed service.
@@ -141,6 +141,11 @@ spec:
           livenessProbe:
             httpGet: { scheme: HTTPS, port: probes, path: /livez }
             timeoutSeconds: 5
+          # Kubernetes takes a pod out of the Service while it stops it, and not before. This pause
+          # keeps the port open for the callers that are still sent here.
+          lifecycle:
+            preStop:
+              exec: { command: [/opt/cadastre/node, -e, "setTimeout(() => {}, 5000)"] }
           # For the sidecar and the service together. The autoscaler measures against this request.
           resources:
             requests: { cpu: 500m, memory: 512Mi }

@@ -41,8 +41,8 @@ spec:
       labels: { app: tenants }
     spec:
       # A stop usually takes seconds. This covers hooks and requests that hang, with default flags.
-      # Keep it equal to --stop-timeout below.
-      terminationGracePeriodSeconds: 180
+      # Keep it equal to --stop-timeout plus the preStop pause below.
+      terminationGracePeriodSeconds: 185
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -101,6 +101,11 @@ spec:
           livenessProbe:
             httpGet: { scheme: HTTPS, port: probes, path: /livez }
             timeoutSeconds: 5
+          # Kubernetes takes a pod out of the Service while it stops it, and not before. This pause
+          # keeps the port open for the callers that are still sent here.
+          lifecycle:
+            preStop:
+              exec: { command: [node, -e, "setTimeout(() => {}, 5000)"] }
           resources:
             requests: { cpu: 250m, memory: 256Mi }
           securityContext:

@@ -11,6 +11,11 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const GRACE_SECONDS =
   /(?:terminationGracePeriodSeconds: |TimeoutStopSec=|stop_grace_period: )(\d+)/g;
 
+/** Kubernetes counts a `preStop` hook toward the grace period, and sends SIGTERM after it. */
+function preStopMsOf(text: string): number {
+  return Number(/preStop:\s+exec: .*setTimeout\(.*, (\d+)\)/.exec(text)?.[1] ?? 0);
+}
+
 function withoutComments(file: string): string {
   return readFileSync(path.join(root, file), "utf8").replaceAll(/^ *#.*$/gm, "");
 }
@@ -29,11 +34,18 @@ test("the files that run a sidecar are found", () => {
   ]);
 });
 
+// A quiet sidecar closes its port a second after its hand-over, and a Service may learn later than
+// that of a pod that is being deleted.
+test.each(files.filter((file) => file.includes("kubernetes")))(
+  "%s keeps its port open until the Service has dropped the pod",
+  (file) => expect(preStopMsOf(withoutComments(file))).toBeGreaterThanOrEqual(5_000),
+);
+
 test.each(files)("%s gives the sidecar its grace period, which covers a whole stop", (file) => {
   const text = withoutComments(file);
   const graces = [...text.matchAll(GRACE_SECONDS)].map((match) => 1_000 * Number(match[1]));
   const stopTimeoutMs = parseDurationMs(/--stop-timeout[= ](\S+)/.exec(text)?.[1] ?? "");
-  expect(graces).toEqual([stopTimeoutMs]);
+  expect(graces).toEqual([preStopMsOf(text) + stopTimeoutMs]);
 
   // The steps under "Stops" in docs/build/timeouts.md, with the default times.
   expect(text).not.toMatch(/--drain|--hook-timeout/);

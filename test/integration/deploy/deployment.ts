@@ -27,6 +27,7 @@ type Probes = Record<
 interface Container extends Probes {
   readonly command: readonly string[];
   readonly args: readonly string[];
+  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: string[] } } };
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
 }
@@ -112,6 +113,8 @@ export class Pod {
   }
 
   async terminate(): Promise<Finished> {
+    const { command } = this.#spec.containers[0].lifecycle.preStop.exec;
+    expect(await this.#stage.run(this.#machine, command)).toMatchObject({ exit: 0 });
     await this.#stage.kill(this.#machine.host, "SIGTERM");
     return there(this.#ended);
   }
