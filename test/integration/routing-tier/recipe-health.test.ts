@@ -1,15 +1,18 @@
 // The recipes of deploy/ must let go of a sidecar that is frozen, and must break nothing at one
 // that is only not ready.
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { startStockProxy } from "../../bench/sidecar/stock-proxies.ts";
 import { TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { comesTrue, until } from "../../kit/processes/waiting.ts";
+import { comesTrue, quietWindow, until } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
+import { Pki } from "../../tls/pki.ts";
 import { IDS, Sidecars } from "./sidecars.ts";
 
 /** HAProxy's three checks take 10.5 s. Its timeouts, which must not be the cause, take a minute. */
@@ -74,6 +77,29 @@ test("HAProxy ends the requests of a sidecar that fails /livez", { timeout: 25_0
   owner.failingProbes.add("/livez");
   expect(await status).not.toBe(200);
   expect(await serversOf("/tenants/k")).toBe("b,c");
+});
+
+test("HAProxy's checks use TLS when its requests do, as the reference sets that up", async () => {
+  const pki = await Pki.create();
+  onTestFinished(() => pki.remove());
+  const files = await pki.issueForHost("sidecar.test");
+  const [cert, key] = [readFileSync(there(files.cert)), readFileSync(there(files.key))];
+  const paths = new Set<string | undefined>();
+  const server = createTlsServer({ cert, key }, ({ url }, response) => {
+    paths.add(url);
+    response.end();
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const listen = IDS.map(() => (server.address() as AddressInfo).port);
+  const options = `ssl check-ssl ca-file ${files.ca} verifyhost sidecar.test`;
+  const withTls = (recipe: string): string => recipe.replace("default-server", `$& ${options}`);
+  const ports = { listen, http: listen };
+  const haproxy = await startStockProxy("haproxy", ports, TEST_PROCESSES, withTls);
+  onTestFinished(async () => void (await haproxy.stop("SIGKILL")));
+  await until(() => paths.has("/livez"), "a check arrives");
+  await quietWindow(2_000);
+  expect(haproxy.output()).not.toContain("DOWN");
 });
 
 test("connections to a frozen owner are closed, and its key is served again", async () => {
