@@ -145,7 +145,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   {
     sources: `docs/examples proto src/directory/server/features/heartbeat
       src/directory/machine/shard/moves test/integration/foreign`,
-    tests: "integration/foreign/redis/faults integration/foreign/redis/operations",
+    tests: `integration/foreign/redis/disk integration/foreign/redis/faults
+      integration/foreign/redis/operations`,
   },
   {
     sources: `docs/examples/sqlite-tenants src/directory/balancer src/library/node
