@@ -19,7 +19,7 @@ import redis
 from copies import Receiver, Sender
 from heartbeat import TICKETS_MAX, Node, pb
 from ranges import now_ms
-from redis_log import RedisLog
+from redis_log import MAINTAIN_SECONDS, RedisLog
 from redis_process import RedisProcess
 from redis_store import NOTHING, OWNED, Cluster, RedisStore, Refused, span_of
 from serving import listen, run
@@ -139,7 +139,7 @@ class RedisNode(Node):
         log = RedisLog(store.process)
         while True:
             began_ms = now_ms()
-            time.sleep(5)
+            time.sleep(MAINTAIN_SECONDS)
             activity = pb.NodeActivity()
             with store.lock:
                 log.maintain()

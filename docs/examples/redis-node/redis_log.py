@@ -14,11 +14,13 @@ import redis
 
 # As in Redis's own rule, a log that has only grown is not rewritten below this size.
 GROWN_BYTES_MIN = 64 << 20
+MAINTAIN_SECONDS = 5
 
 
 class RedisLog:
     def __init__(self, process):
         self.process = process
+        self._log_bytes = math.inf
         self.data_bytes = 0  # A rewritten log would be no larger than this.
         self.room_bytes = math.inf  # This much more data would still leave room for a rewrite.
 
@@ -28,6 +30,8 @@ class RedisLog:
         info = {name: int(value) for name, value in re.findall(r"(\w+):(\d+)\r", text)}
         free = shutil.disk_usage(self.process.folder).free
         log_bytes = info["aof_current_size"]
+        growth = max(0, log_bytes - self._log_bytes)
+        self._log_bytes = log_bytes
         self.data_bytes = min(info["used_memory"], log_bytes)
         if info["aof_rewrite_in_progress"]:  # Its file is using the space that was kept for it.
             self.room_bytes = min(self.room_bytes, free // 2)
@@ -37,7 +41,9 @@ class RedisLog:
         is_wasteful = log_bytes - self.data_bytes > min(self.data_bytes, self.room_bytes)
         # A rewrite also compresses the values, which their size in memory does not show.
         has_doubled = log_bytes > max(2 * info["aof_base_size"], GROWN_BYTES_MIN)
-        if self.room_bytes > 0 and (is_wasteful or has_doubled):
+        # Writes go on during a rewrite, which takes about as long as the last one.
+        periods = 1 + info.get("aof_last_rewrite_time_sec", 0) / MAINTAIN_SECONDS
+        if self.room_bytes > growth * periods and (is_wasteful or has_doubled):
             try:
                 self.process.call("BGREWRITEAOF")
             except redis.ResponseError as error:

@@ -2,10 +2,19 @@
 // and a rewrite needs as much room as the data.
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { outputOf, startProgram } from "../../../kit/processes/child.ts";
+import { freshFolder } from "../../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../../kit/processes/cluster.ts";
 import { quietWindow, until, WAIT_MS } from "../../../kit/processes/waiting.ts";
-import { copyRedisExample, RedisSite, type SiteOptions } from "./redis-site.ts";
+import {
+  copyRedisExample,
+  onOwnDisk,
+  pythonPathOf,
+  RedisSite,
+  type SiteOptions,
+} from "./redis-site.ts";
 
 const MIB = 2 ** 20;
 /** An agent looks at its disk every 5 s. */
@@ -52,6 +61,14 @@ test("status warns while a rewrite still fits, and none is begun that does not",
   await write(170, 171);
   expect(readFileSync(`${folder}/redis.log`, "utf8")).not.toMatch(/error/i);
 }, 180_000);
+
+test("no rewrite is begun that the writes of its time would leave no room for", async () => {
+  const script = path.join(import.meta.dirname, "busy_log.py");
+  const [program, ...words] = onOwnDisk([example.python, script], 200);
+  const options = { cwd: freshFolder(), env: pythonPathOf(example) };
+  const info = await outputOf(startProgram(program, [...words, "n1"], options));
+  expect(info).toContain("aof_rewrites:0");
+});
 
 test("a node gives back the space of overwritten values, and all of it when drained", async () => {
   const { site, usedMiB, write } = await withOneNode({ diskMiB: 300 });

@@ -183,7 +183,7 @@ export class RedisSite extends Site {
 }
 
 /** The node's id follows the agent's two words. */
-function onOwnDisk(agent: Command, diskMiB: number): Command {
+export function onOwnDisk(agent: Command, diskMiB: number): Command {
   const mount = `mkdir "$3.redis" && mount -t tmpfs -o size=${diskMiB}m none "$3.redis"`;
   const shell = ["sh", "-c", `${mount} && exec "$@"`, "sh"];
   return ["unshare", "--map-root-user", "--mount", ...shell, ...agent];
