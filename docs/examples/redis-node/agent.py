@@ -26,6 +26,7 @@ from serving import listen, run
 
 UNREADY_SECONDS = 5
 UNREADY_MAX = 256
+PAGE_SPANS = 5_000  # With the longest keyspace name, they take half of a beat.
 
 
 class RedisNode(Node):
@@ -37,7 +38,8 @@ class RedisNode(Node):
         self.senders = {}  # Maps the stamp and the span of each outgoing copy to its Sender.
         self.drops = queue.SimpleQueue()
         self.dropping = {}  # Maps the ticket of each queued drop to whether it has been finished.
-        self.wants_stored = False
+        self.wants_stored, self.stored_offset = False, 0
+        self.listed = None  # The reading of the stored spans from which the pages are cut.
         self.activity = None
 
     def _fill(self, beat):
@@ -59,7 +61,15 @@ class RedisNode(Node):
             for held in itertools.islice(self.ranges, UNREADY_MAX):
                 beat.unready.add(id=held.id, epoch=held.epoch, why="its Redis does not answer")
         if self.wants_stored:
-            beat.stored.CopyFrom(self._stored())
+            self._fill_page(beat.stored_page)
+
+    def _fill_page(self, page):
+        if self.stored_offset == 0:
+            self.listed = self._stored()
+        page.offset, end = self.stored_offset, self.stored_offset + PAGE_SPANS
+        page.has_more = end < len(self.listed.spans)
+        page.data.lineage, page.data.cluster_id = self.listed.lineage, self.listed.cluster_id
+        page.data.spans.extend(self.listed.spans[page.offset : end])
 
     def _stored(self):
         state = self.store.state
@@ -76,7 +86,7 @@ class RedisNode(Node):
 
     def _apply(self, answer):
         self.cluster = Cluster(answer.cluster_id, answer.lineage or self.cluster.lineage)
-        self.wants_stored = answer.wants_stored
+        self.wants_stored, self.stored_offset = answer.wants_stored, answer.stored_offset
         super()._apply(answer)
         if answer.updates:
             self._follow_copies()
