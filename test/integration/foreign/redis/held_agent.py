@@ -15,6 +15,8 @@ from redis_store import NOTHING, RedisStore, clip
 
 # The first pass then takes several batches.
 copies.BATCH_KEYS = 20
+# The list of stored spans then takes several pages.
+agent.PAGE_SPANS = 1
 
 
 def is_held(step):
