@@ -175,6 +175,14 @@ export function checkCanReplicate(
   }
 }
 
+/**
+ * The keyspaces whose records a node needs besides those of its grants. Empty: all. A store may
+ * hold data of any keyspace, and may be sent a copy of one in which its node has had no grant.
+ */
+export function neededKeyspaces({ keyspaces, mover }: JoinOptions): readonly string[] {
+  return mover === undefined ? namedKeyspaces(keyspaces) : [];
+}
+
 /** The time limits of a planned hand-over, within what timers can count. */
 export function drainTimesOf(
   options: Pick<JoinOptions, "drainMs" | "leaveTimeoutMs">,

@@ -15,15 +15,23 @@ import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 /** All records are read when the copy has doubled and grown by so many, to drop deleted ones. */
 const GROWTH_MIN = 16;
 
+interface KnownOptions {
+  readonly own: readonly string[];
+  readonly stopped: AbortSignal;
+  readonly withCounts: boolean;
+}
+
 export class KnownKeyspaces {
   readonly #host: Host;
   readonly #stopped: AbortSignal;
   /** A worker needs `partitions`, which only the shards know. */
   readonly #withCounts: boolean;
+  /** See `neededKeyspaces`. */
+  readonly #own: readonly string[];
   #records: Map<string, KeyspaceRecord>;
   #sizeMax: number;
   /** What the queued read is for. */
-  #wanted = new Set<string>();
+  #wanted: Set<string> | "all" = new Set();
   #lastRead: Promise<void> = Promise.resolve();
   /** `#lastRead` has not been sent yet, so it will reflect whatever is known now. */
   #isQueued = false;
@@ -32,8 +40,9 @@ export class KnownKeyspaces {
   constructor(
     host: Host,
     records: ReadonlyMap<string, KeyspaceRecord>,
-    { stopped, withCounts }: { readonly stopped: AbortSignal; readonly withCounts: boolean },
+    { own, stopped, withCounts }: KnownOptions,
   ) {
+    this.#own = own;
     this.#withCounts = withCounts;
     this.#host = host;
     this.#records = new Map(records);
@@ -45,15 +54,17 @@ export class KnownKeyspaces {
     return this.#records.get(name);
   }
 
-  /** Queues a read of one keyspace or of all known ones, or adds to the read that is queued. */
+  /** Queues a read of one keyspace or of all that matter, or adds to the read that is queued. */
   refresh(name?: string): void {
-    for (const one of name === undefined ? this.#records.keys() : [name]) this.#wanted.add(one);
+    if (name === undefined && this.#own.length === 0) this.#wanted = "all";
+    const names = name === undefined ? [...this.#own, ...this.#records.keys()] : [name];
+    for (const one of names) if (this.#wanted !== "all") this.#wanted.add(one);
     if (this.#isQueued) return;
     this.#isQueued = true;
     this.#lastRead = this.#lastRead.then(() => {
       const wanted = this.#wanted;
       [this.#isQueued, this.#wanted] = [false, new Set()];
-      const isAll = wanted.size === 0 || this.#records.size > this.#sizeMax;
+      const isAll = wanted === "all" || this.#records.size > this.#sizeMax;
       return this.#read(isAll ? undefined : [...wanted]);
     });
   }

@@ -16,7 +16,12 @@ import { registeredAddress } from "../http/address.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
 import { keyRulesOf } from "../proxy/key/rules.ts";
 import { withKeyspaces } from "./implied-keyspace.ts";
-import { checkJoinOptions, drainTimesOf, type JoinOptions } from "./join-options.ts";
+import {
+  checkJoinOptions,
+  drainTimesOf,
+  type JoinOptions,
+  neededKeyspaces,
+} from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
 import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
@@ -66,7 +71,11 @@ export async function openNode<Node>(
     await data.close();
     hooks.onStopped();
   };
-  const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
+  const keyspaces = new KnownKeyspaces(host, records, {
+    own: neededKeyspaces(options),
+    stopped,
+    withCounts: hooks.isWorker,
+  });
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   const life: RangeLife = new RangeLife({
     ...world,

@@ -14,7 +14,7 @@ import type { NodeData } from "../fence/stores/node-data.ts";
 import type { Host } from "../host.ts";
 import { lineageStoreOf } from "../replication/store/store-lineage.ts";
 import { checkNoOtherData } from "./implied-keyspace.ts";
-import { checkCanReplicate, dataDirOf, type JoinOptions } from "./join-options.ts";
+import { checkCanReplicate, dataDirOf, type JoinOptions, neededKeyspaces } from "./join-options.ts";
 
 type Records = ReadonlyMap<string, KeyspaceRecord>;
 
@@ -76,7 +76,7 @@ async function lineageOf(
 function readKeyspaces(
   { client, timers }: Host,
   options: JoinOptions,
-  names = namedKeyspaces(options.keyspaces),
+  names = neededKeyspaces(options),
 ): Promise<Records> {
   const { signal, wait } = options;
   const read = (): Promise<Records> =>

@@ -268,15 +268,15 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   run<Value>(
     request: Claim,
     handler: (context: RequestContext) => Value | Promise<Value>,
-    all: RunOptions<Value> & Patience = {},
+    options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
-    warnOfRunOptions(all, this.#parts.host.log);
-    const options = runOptionsOf(all, all.forward);
-    return asNestedRun([request], options, ([given = request], parent) =>
-      this.#path.enter({ claim: given }, options, async (arrivedAtMs) => {
+    warnOfRunOptions(options, this.#parts.host.log);
+    const known = runOptionsOf(options, options.forward);
+    return asNestedRun([request], known, ([given = request], parent) =>
+      this.#path.enter({ claim: given }, known, async (arrivedAtMs) => {
         const claim = checkClaim(given);
         if (!claim.ok) return claim;
-        const terms = { arrivedAtMs, parent, ...options };
+        const terms = { arrivedAtMs, parent, ...known };
         return this.#path.run(claim.value, (one) => handler(one), terms);
       }),
     );

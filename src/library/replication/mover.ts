@@ -94,6 +94,8 @@ export class Mover implements RangeCopies {
   readonly positions: PositionLog | undefined;
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
+  /** The first copy of each keyspace whose record is being read. */
+  readonly #unreadKeyspaces = new Set<{ readonly keyspace: string }>();
   readonly #receiver: Receiver;
   readonly #owners: Owners;
   readonly #damage: DamageWatch;
@@ -162,6 +164,8 @@ export class Mover implements RangeCopies {
       owned.endBefore(range, epoch);
       if (received.has(range.namespace)) return;
       keyspaces.refresh();
+      this.#unreadKeyspaces.add(range);
+      void keyspaces.whenFresh().then(() => this.#unreadKeyspaces.delete(range));
       thinOut(received, (namespace) => parts.holdings.wasErased(namespace));
       received.set(range.namespace, true);
     });
@@ -292,6 +296,8 @@ export class Mover implements RangeCopies {
   readReplica({ keyspace, position }: UsedKey, maxStalenessMs: number): ReplicaRead | undefined {
     const session = this.#receiver.forRead(keyspace, position);
     if (session === undefined) return undefined;
+    // The key may have been hashed with no record, or with that of a deleted keyspace.
+    for (const range of this.#unreadKeyspaces) if (range.keyspace === keyspace) return undefined;
     const oldestMs = this.#context.clock.nowMs() - maxStalenessMs;
     const isValid = (): boolean =>
       this.#receiver.isLive(session) && currentAtMs(session) >= oldestMs;

@@ -1,5 +1,7 @@
 // Slow reads from replicas (law 40), through `routes.fetch` and real movers on virtual time.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { positionOf } from "../../../src/common/keys/index.ts";
+import type { ForwardTarget, RequestContext } from "../../../src/index.ts";
 import { Application } from "../application.ts";
 
 const STALE = { maxStalenessMs: 10_000 };
@@ -125,3 +127,34 @@ test("a caller's own `send` gets a staleness bound only for replicas, unless it 
   expect(new Set(nodeIds).size).toBe(2);
   expect(nodeIds).not.toContain(ownerId);
 });
+
+test.each([0, 4_000])(
+  "a replica hashes the keys of a keyspace that is newer than its node, if records take %i ms",
+  async (delayMs) => {
+    const app = await Application.start({ data: "local" });
+    const list = app.cadastre.client.keyspaces.listKeyspaces;
+    for (const id of "abc") await app.add(id, { keyspaces: "all" });
+    const cadastre = app.cluster.connect();
+    await cadastre.ensureKeyspace("late", { partitions: 1, placement: "manual", replicas: 3 });
+    vi.spyOn(app.cadastre.client.keyspaces, "listKeyspaces").mockImplementation(
+      async (...given) => {
+        if (given[0].names === undefined) await app.pass(delayMs);
+        return await list(...given);
+      },
+    );
+    await cadastre.client.keyspaces.updateKeyspace({ keyspace: "late", placement: "auto" });
+    const positions = new Map<string, Set<string>>();
+    const routes = await cadastre.routes("late");
+    const read = ({ claim, nodeId }: ForwardTarget) => {
+      const note = ({ position }: RequestContext): void => {
+        const seen = positions.get(nodeId) ?? new Set();
+        positions.set(nodeId, seen.add(Buffer.from(position).toString("hex")));
+      };
+      return app.node(nodeId).run(claim, note, { readOnly: true });
+    };
+    for (const endMs = app.clock.nowMs() + 25_000; app.clock.nowMs() < endMs; await app.pass(100))
+      await routes.withReplica("apple", read, { ...STALE, deadlineMs: 30_000 });
+    const hashed = new Set([Buffer.from(positionOf("xxh64", "apple")).toString("hex")]);
+    expect([...positions.values()]).toEqual([hashed, hashed, hashed]);
+  },
+);
