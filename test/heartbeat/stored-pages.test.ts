@@ -1,9 +1,13 @@
 // A Heartbeat node that sends the list of its stored spans in pages.
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { GroupId } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { ReportEpochsRequest } from "../../src/common/wire/rpcs/cluster/backups.ts";
 import { STORED_SPANS_MAX } from "../../src/common/wire/streams/heartbeat-store.ts";
+import { RenewalBatcher } from "../../src/directory/server/features/leases/renewal-batcher.ts";
 import { backupOf, restore } from "../backup/support.ts";
+import { WAIT } from "../kit/virtual/cluster.ts";
+import { pass } from "../kit/virtual/time.ts";
 import { there } from "../there.ts";
 import { CopyingRig } from "./copying-rig.ts";
 
@@ -80,6 +84,11 @@ test("a shard that has missed a page does not take the rest for the whole list",
   for (const id of "ab") rig.copier(id, PAGED);
   await rig.pass(12_000);
   expect(missed).toBe(3);
+  // A node may forget its list at an offset of 0, so no answer within a pass has that.
+  const own = rig.traffic.filter(
+    ({ beat }) => beat.node.nodeId === "b" && beat.storedPage?.hasMore,
+  );
+  expect(own.filter(({ answer }) => answer.storedOffset === undefined)).toEqual([]);
   await rig.expectAllWrites();
 });
 
@@ -110,4 +119,37 @@ test("a node with another cluster's data gets one notice, and is sent on", async
   expect([later.length > 8, new Set(later).size]).toEqual([true, 1]);
   await other.clock.advance(17_000);
   expect([heartbeat.streamCount, other.root.nodes.size]).toEqual([3, 0]);
+});
+
+test("a node that waits for its session sends at most four pages a second", async () => {
+  const rig = await CopyingRig.withData({ ...AUTO, leaseDurationMs: 60_000 });
+  there(rig.nodes[0]).kill();
+  const store = there(rig.stores.get("a"));
+  Object.defineProperty(store, "spans", { value: Array(10).fill(store.spans).flat() });
+  const { heartbeat } = rig.copier("a", PAGED);
+  await rig.pass(5_000);
+  const before = offsetsOf(rig, "a").length;
+  await rig.pass(30_000);
+  expect(offsetsOf(rig, "a").length - before).toBeLessThanOrEqual(4 * 30);
+  await rig.until(() => heartbeat.served.length === 4, 45_000);
+});
+
+test("a list whose last page comes during a slow shard's round is kept for the next", async () => {
+  const terms = { ...AUTO, leaseDurationMs: 30_000, renewIntervalMs: 10_000 };
+  const rig = await CopyingRig.withData(terms, { shards: 2 });
+  await rig.answer(rig.at().keyspaces.enableShards({}, WAIT));
+  await rig.addKeyspace({ name: "slow", shard: 2 as GroupId, dataKind: "local", ...terms });
+  await rig.until(() => there(rig.nodes[0]).served.length === 8);
+  there(rig.nodes[0]).kill();
+  await rig.pass(35_000);
+  const { renew } = RenewalBatcher.prototype as Pick<RenewalBatcher, "renew">;
+  const spy = vi.spyOn(RenewalBatcher.prototype, "renew");
+  onTestFinished(() => spy.mockRestore());
+  // A stream asks its shards in ascending order, so the first caller is the first shard's.
+  spy.mockImplementation(async function (this: RenewalBatcher, ...given) {
+    if (this !== spy.mock.contexts[0]) await pass(rig.clock, 1_500);
+    return await renew.apply(this, given);
+  });
+  const { heartbeat } = rig.copier("a", { pageSpans: 2 });
+  await rig.until(() => heartbeat.served.length === 8, 60_000);
 });

@@ -7,6 +7,7 @@ import type { Result } from "../../../../common/base/result.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import { BATCH_TICKETS } from "./renewal.ts";
 import type { RoundResult } from "./round.ts";
+import type { StoredList } from "./stored.ts";
 import type { Cursor } from "./token.ts";
 
 export const RETRY_MS = 250;
@@ -39,6 +40,8 @@ export class ShardSchedule {
   hasSession: boolean;
   /** Why the last round gave no report. */
   notice = "";
+  /** A list that came in pages does not come again soon, so it waits here for the next round. */
+  pagedList: StoredList | undefined;
   #dueMs = 0;
   /** When the first round began that has not succeeded. */
   #unansweredSinceMs = Infinity;
@@ -82,6 +85,7 @@ export class ShardSchedule {
 
   onStart(round: StartedRound): void {
     this.round = round;
+    this.pagedList = undefined;
     this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, round.startMs);
   }
 

@@ -15,11 +15,16 @@ import type { StoredData, StoredSpan } from "../../../../common/wire/streams/hea
 import type { RootState } from "../../../machine/root/state.ts";
 import type { Agent } from "./membership.ts";
 import { RETRY_MS } from "./shard-schedule.ts";
-import { type Reports, reportSpans, type StoredList } from "./stored.ts";
+import { type Reports, reportSpans, STORED_WANTED, type StoredList } from "./stored.ts";
 import { decodeToken, type Token } from "./token.ts";
 
 /** The group of a span whose keyspace is gone. */
 const NO_GROUP = 0 as GroupId;
+/**
+ * One pass to register, one for the sessions, and one for a restored shard. A node that needs more
+ * is waiting for something, and rests after each pass for a time that grows with its list (law 51).
+ */
+const PROMPT_PASSES = 3;
 
 interface StoreState {
   readonly isAdmitted: boolean;
@@ -41,6 +46,10 @@ export class StoredPages {
   /** The last beat had the page that was wanted, and more are to come. */
   #hasAdvanced = false;
   #notice = "";
+  /** How many pages the present pass has had, or the last one. */
+  #pageCount = 0;
+  #passCount = 0;
+  #restsUntilMs = 0;
 
   constructor(agent: Agent, context: () => CallContext, onBug: (bug: unknown) => void) {
     this.#agent = agent;
@@ -61,9 +70,12 @@ export class StoredPages {
     if (offset === 0) this.#beginPass();
     if (offset !== this.#offset || (hasMore && data.spans.length === 0)) return undefined;
     const highest = withHighest(root, this.#highest, data.spans);
+    this.#pageCount++;
     this.#highest = hasMore ? highest : [];
     this.#offset = hasMore ? offset + data.spans.length : 0;
     if (!hasMore) {
+      if (offset > 0 && ++this.#passCount >= PROMPT_PASSES)
+        this.#restsUntilMs = this.#agent.host.clock.nowMs() + this.#pageCount * RETRY_MS;
       const following = offset === 0 ? undefined : this.#following;
       return { ...data, ...this.#reports, highest, following };
     }
@@ -77,16 +89,20 @@ export class StoredPages {
     if (node.reportsStored !== true) return answer;
     const lineage = isAdmitted ? this.#agent.host.rootState.lineage : undefined;
     if (!lacksSession) this.#offset = 0;
-    // A node logs each new notice, so the verdict on the last pass stands during the next one.
-    if (this.#offset === 0 || this.#notice === "") this.#notice = answer.notice;
-    const known = { ...answer, lineage, notice: this.#notice };
+    // A node logs each new notice, so the verdict on the last pass stands until the next one ends.
+    const isBetween = answer.notice === STORED_WANTED && this.#passCount > 0;
+    if (!isBetween || this.#notice === "") this.#notice = answer.notice;
+    const storedOffset = this.#offset || undefined;
+    const known = { ...answer, lineage, notice: this.#notice, storedOffset };
     if (this.#isRelaying) return { ...known, nextMs: Math.min(answer.nextMs, RETRY_MS) };
     const nextMs = this.#hasAdvanced && lacksSession ? 0 : answer.nextMs;
-    return { ...known, nextMs, wantsStored: lacksSession, storedOffset: this.#offset || undefined };
+    const isResting = this.#agent.host.clock.nowMs() < this.#restsUntilMs;
+    return { ...known, nextMs, wantsStored: lacksSession && !isResting };
   }
 
   #beginPass(): void {
     this.#offset = 0;
+    this.#pageCount = 0;
     this.#highest = [];
     this.#following = new Set(this.#reports.asking);
     this.#reports.asking.clear();

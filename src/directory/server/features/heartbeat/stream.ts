@@ -236,14 +236,13 @@ class NodeStream implements HeartbeatStream {
     const stored = this.#stored.take(beat, token);
     const started: StartedRound[] = [];
     for (const shard of this.#shards) {
+      if (stored?.following !== undefined && !shard.hasSession) shard.pagedList = stored;
       if (shard.round !== undefined || shard.isClosed) continue;
-      const { cursor, intervalMs } = shard;
+      const { cursor, intervalMs, pagedList } = shard;
       const own = tickets.get(cursor.group) ?? NO_TICKETS;
       const ticketCount = own.count;
       const isCopying = own.progress.length > 0;
-      // The last of several pages does not come again soon.
-      const hasWaited = stored?.following !== undefined && !shard.hasSession;
-      const isUrgent = ticketCount > 0 || isStopped || shard.hasNews || hasWaited;
+      const isUrgent = ticketCount > 0 || isStopped || shard.hasNews || pagedList !== undefined;
       if (!isUrgent && !shard.isDue(startMs)) continue;
       const round: StartedRound = { clockMs, startMs, ticketCount, isCopying, result: undefined };
       started.push(round);
@@ -259,7 +258,7 @@ class NodeStream implements HeartbeatStream {
         ticketsMs,
         node: beat.node,
         tickets: own,
-        stored,
+        stored: stored ?? pagedList,
         room: this.#activity.room,
       };
       runRound(host, work, this.#context()).then((result) => {
