@@ -77,7 +77,7 @@ export function fastifyPlugin(
  * exist, and otherwise the node says what it lacks.
  */
 function routedRequests(app: FastifyInstance): ConstraintStrategy {
-  const isTaken: Record<string, boolean> = {};
+  const taken: Record<string, readonly string[]> = {};
   return {
     name: CONSTRAINT,
     storage: () => {
@@ -87,10 +87,11 @@ function routedRequests(app: FastifyInstance): ConstraintStrategy {
         set: (value, one) => routes.set(value, one),
       };
     },
-    deriveConstraint: ({ headers, method = "" }) => {
+    deriveConstraint: ({ headers, method = "", url: target = "" }) => {
       if (headers["cadastre-keyspace"] !== undefined) return "node";
-      isTaken[method] ??= PATHS.some((url) => app.hasRoute({ method, url }));
-      return isTaken[method] ? "other" : "node";
+      taken[method] ??= PATHS.filter((url) => app.hasRoute({ method, url }));
+      const isTaken = taken[method].some((url) => url === "/*" || target.split("?", 1)[0] === url);
+      return isTaken ? "other" : "node";
     },
   };
 }

@@ -1,5 +1,6 @@
 // The Fastify plugins and the middleware beside the plugins that most applications have.
 import type { Server } from "node:http";
+import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
 import type { StorageNode } from "../../../src/index.ts";
 import { listen, OPTIONS, realWorld, send, webSocket } from "../proxy/fleet.ts";
@@ -113,4 +114,12 @@ test("a write that @fastify/rate-limit turns away is not taken for the node's an
   const put = () => kv.fetch("k", { method: "PUT", body: "v", deadlineMs: 1_000 });
   expect((await put()).status).toBe(200);
   await expect(put()).rejects.toThrow("status 429 did not come from a Cadastre handler");
+});
+
+test("an application keeps its home page, and the node explains the other paths", async () => {
+  const node = await (await realWorld()).join("a");
+  const app = fastify().get("/", () => "home");
+  await app.register(node.fastify(() => ({})));
+  expect((await app.inject("/?x=1")).body).toBe("home");
+  expect((await app.inject("/x/y")).body).toContain("lacks the cadastre-keyspace");
 });

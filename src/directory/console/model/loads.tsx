@@ -5,6 +5,7 @@ import { unnamedKeyText } from "../../../common/keys/bound-text.ts";
 import { keyToText } from "../../../common/keys/text.ts";
 import type { Answer, BusyKey, Keyspace, Load, Query } from "../records.tsx";
 import { boundText } from "./bounds.tsx";
+import { SAMPLED_KEY_BYTES_MAX } from "../../../common/base/usage.ts";
 import { percentagesOfRate } from "../../../common/base/text/percentages.ts";
 
 /** A shard's leader reports at most this many ranges, and as many keys. */
@@ -90,7 +91,10 @@ export function whyNoHotKeys(loads: readonly Answer<Load>[], nodeId?: string): s
   }
   const ranges = loads.flatMap(({ value }) => value?.ranges.filter(isAsked) ?? []);
   if (ranges.some(({ rates }) => Number(rates?.requests) > 0)) {
-    return "No single key has had about a request a second or more in the last minute.";
+    return (
+      `No single key of up to ${SAMPLED_KEY_BYTES_MAX} bytes has had ` +
+      "about a request a second or more in the last minute."
+    );
   }
   return nodeId === undefined
     ? "No range has had about a request a second or more in the last minute."
