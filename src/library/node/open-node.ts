@@ -57,8 +57,7 @@ export async function openNode<Node>(
 ): Promise<Node> {
   const { implied, options } = withKeyspaces(given, host.ensured);
   checkJoinOptions(options, hooks.isWorker);
-  const { client, clock, timers } = host;
-  const world = { ...options, client, clock, timers };
+  const world = { ...options, client: host.client, clock: host.clock, timers: host.timers };
   const { data, lineage, records } = await openOwnData(host, options, { ...hooks, implied });
   let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();
@@ -71,11 +70,8 @@ export async function openNode<Node>(
     await data.close();
     hooks.onStopped();
   };
-  const keyspaces = new KnownKeyspaces(host, records, {
-    own: neededKeyspaces(options),
-    stopped,
-    withCounts: hooks.isWorker,
-  });
+  const known = { own: neededKeyspaces(options), stopped, withCounts: hooks.isWorker };
+  const keyspaces = new KnownKeyspaces(host, records, known);
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   const life: RangeLife = new RangeLife({
     ...world,
