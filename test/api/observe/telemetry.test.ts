@@ -43,7 +43,7 @@ test("failures are recorded by reason, without keys or names that a caller made 
   expect(await sdk.points("cadastre.node.request.duration")).toEqual({
     "a kv TRANSIENT": 1,
     "a kv DENIED": 1,
-    "a TRANSIENT": 1,
+    "a NOT_OWNER": 1,
   });
 });
 
