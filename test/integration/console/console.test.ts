@@ -180,6 +180,8 @@ test("the page says that its server is away, and reconnects after the restart", 
   await page.getByRole("heading", { name: "Health unknown" }).waitFor();
   const values = (): Promise<string[]> => page.locator("figure strong").allTextContents();
   await expect.poll(values, { timeout: WAIT_MS }).toEqual(["–", "–", "–"]);
+  // An outage that falls between two polls of the counts leaves no gap in their line.
+  await page.waitForEvent("requestfailed", (one) => one.url().includes("linearizableGroup"));
   await cluster.startServer(1);
   await cluster.waitReady();
   await verbs.must("keyspace create later --split-at m");

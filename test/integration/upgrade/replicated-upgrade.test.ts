@@ -152,7 +152,7 @@ test("an old node that joins later gets ranges only of a keyspace without a mini
     return plain.filter((id) => id === "late").length === 3 && !plain.includes("c");
   }, WAIT_MS);
   await cli.must("node undrain c");
-  await expectRefused(`move start apple --keyspace ${KEYSPACE} --to late`, /late.*upgrade/);
+  await expectRefused(`move start apple --keyspace ${KEYSPACE} --to late`, /late.*current library/);
 });
 
 test("no write has failed, and each node has every acknowledged write", async () => {
