@@ -85,11 +85,20 @@ test("common imports no other part, and the library imports only common", () => 
   expect(checkArrows(typed)).toEqual([]);
 });
 
+test("only the tables of commands and snapshots import the machines' past", () => {
+  const importers = typed.filter(({ text }) => /from "[./]+(machine\/)?past\//.test(text));
+  const isTable = /^src\/directory\/machine\/[^]*(\btable<|mapTable|\bcommands: \{)/;
+  expect(importers.length).toBeGreaterThan(0);
+  expect(
+    importers.filter((one) => !isTable.test(one.path + one.text)).map((one) => one.path),
+  ).toEqual([]);
+});
+
 test("every source file starts by saying what it owns", () => {
   expect(checkHeaders(source)).toEqual([]);
 });
 
-test("files have at most 400 lines, tests 600", () => {
+test("files have at most 700 lines", () => {
   expect(checkSizes([...source, ...tests], LONGER_FILES)).toEqual([]);
 });
 

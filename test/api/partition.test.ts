@@ -68,10 +68,3 @@ test.each([0, 2])(
     expect(await numbers(placed)).toBe("01");
   },
 );
-
-test("the numbers of a keyspace of cluster version 3 follow from its range ids", async () => {
-  const placed = await VirtualNodes.with([], RANGES, { versionOf: () => 3 });
-  expect(await numbers(placed)).toBe("0123");
-  await merge(placed, 1);
-  expect(await numbers(placed)).toBe("---");
-});

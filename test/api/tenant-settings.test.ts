@@ -4,7 +4,6 @@ import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { KeyspaceRecord } from "../../src/common/wire/api.ts";
 import { backupOf, restore } from "../backup/support.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { holding } from "../server/held-cluster.ts";
 import { there } from "../there.ts";
 
 const keyspace = "kv";
@@ -59,16 +58,6 @@ test.each([
   await placed.create({}, "ring");
   const { exitCode, stderr } = await placed.cli(`keyspace ${line}`);
   expect([exitCode, stderr]).toEqual([2, expect.stringContaining(cause)]);
-});
-
-test("a cluster at version 6 rejects the setting, and names the version", async () => {
-  const placed = new VirtualNodes({ count: 1, coreOf: holding(() => 6) });
-  await placed.cli("keyspace create kv");
-  for (const line of ["create x --tenant-separator /", "update kv --tenant-fields 1"]) {
-    expect((await placed.cli(`keyspace ${line}`)).stderr).toMatch(
-      /tenant .*needs cluster version 7/,
-    );
-  }
 });
 
 test("the CLI shows the setting when it creates, updates and lists", async () => {

@@ -10,7 +10,7 @@ import {
 } from "../../src/common/base/brands.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
-import type { Mark } from "../../src/directory/machine/shard/restore/reports.ts";
+import type { Mark } from "../../src/directory/machine/past/highest-marks.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { restore, snapshotOf } from "../machine/snapshots.ts";

@@ -19,7 +19,7 @@ import {
   STOPPED,
   whyNotGranted,
 } from "./operator.ts";
-import { backupOf, imageIn, ONE, restore, servedEpochs, untilServed } from "./support.ts";
+import { backupOf, ONE, restore, servedEpochs, untilServed } from "./support.ts";
 
 test("nothing is granted for the longest permitted lease, and then the nodes serve again", async () => {
   const placed = await VirtualNodes.with(["a", "b"]);
@@ -201,18 +201,6 @@ test("an old watch ends with a clear error, an old request id is not run, and ro
   await placed.cluster.until(
     () => (routes.peek("k")?.descriptor.epoch ?? 0) > REVISION_INDEX_LIMIT,
   );
-});
-
-test("a backup of a cluster that was never upgraded restores, and finds its local data", async () => {
-  let version: number | undefined = 1;
-  const placed = await localOnA({ versionOf: () => version });
-  const backup = await backupOf(placed.cluster);
-  expect((await imageIn(backup)).root.state.version).toBe(1);
-  version = undefined;
-  await restore(placed.cluster, backup, STOPPED);
-  await makeAutomatic(placed);
-  await untilServed(placed, 1, 1);
-  expect(await owners(placed)).toEqual([":a"]);
 });
 
 test("local data that waits for a node holds no other keyspace back, and fills no log", async () => {

@@ -42,13 +42,20 @@ export function nextOf(image: ClusterImage, choices: Partial<NewGeneration> = {}
 }
 
 /** Every server loses its disk, and starts again from the backup under the same cluster id. */
+/** `isOfVersion6` makes a backup of version 7 what it would have been before: without a lineage. */
+export type RestoreChoices = Partial<NewGeneration> & { readonly isOfVersion6?: boolean };
+
 export async function restore(
   cluster: VirtualCluster,
   backup: Bytes,
-  choices: Partial<NewGeneration> = {},
+  { isOfVersion6, ...choices }: RestoreChoices = {},
 ): Promise<void> {
   for (const id of cluster.ids) cluster.crash(id);
   const image = await imageIn(backup);
+  if (isOfVersion6) {
+    image.root.state.lineage = undefined;
+    for (const { state } of [image.root, ...image.shards]) state.version = 6;
+  }
   beginGeneration(image, nextOf(image, choices));
   for (const id of cluster.ids) cluster.startFrom(id, await diskOf(image, id, cluster.ids));
 }

@@ -158,17 +158,3 @@ test("without a majority for any digest, the mismatch is reported and nobody sto
   expect([...checked.diverged]).toEqual([]);
   expect(countsOf(placed, ONE, ROOT).mismatch).toBeGreaterThan(0);
 });
-
-test("no mark is appended while a server of an older release could not read it", async () => {
-  const options = {
-    ...new Checked().options,
-    versionOf: (id: ServerId) => (id === ONE ? 2 : undefined),
-  };
-  const placed = await VirtualNodes.with(["a"], {}, options);
-  await placed.pass(3_000);
-  expect(countsOf(placed, 2 as ServerId, SHARD)).toEqual({
-    match: 0,
-    mismatch: 0,
-    inconclusive: 0,
-  });
-});

@@ -6,7 +6,6 @@
 import { expect, test } from "vitest";
 import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
 import { type Bytes, bytesToHex, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { GROWTH_VERSION } from "../../src/common/base/cluster-version.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import * as generation from "../../src/directory/backup/generation.ts";
 import * as load from "../../src/directory/backup/load.ts";
@@ -25,7 +24,12 @@ import { randomStep } from "../machine/shard/moves/random-steps.ts";
 import { RandomRun } from "../machine/shard/random/random-run.ts";
 import { holding } from "../server/held-cluster.ts";
 import { there } from "../there.ts";
-import { CLUSTER_VERSIONS, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
+import {
+  LAST_OF_OLDER_VERSION,
+  CLUSTER_VERSIONS,
+  moduleOf,
+  releasedBuild,
+} from "../kit/processes/builds.ts";
 
 type Machine = GroupMachine<unknown, unknown, unknown>;
 
@@ -39,7 +43,7 @@ const MODULES = [
 ];
 /** The releases that a held cluster can go back to. */
 const EARLIER = await Promise.all(
-  (["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const).map(async (release) => {
+  [LAST_OF_OLDER_VERSION].map(async (release) => {
     const build = await releasedBuild(release);
     const old = Object.assign(
       {},
@@ -133,8 +137,6 @@ async function busyHeldCluster(held: number): Promise<VirtualCluster> {
   await placed.pass(5_000);
   const terms = { keyspace: "kv", leaseDurationMs: 4_000, renewIntervalMs: 1_000 };
   await placed.run(keyspaces.updateKeyspace({ ...terms, minInSync: 1, repairAfterMs: 1_000 }));
-  if (held < GROWTH_VERSION)
-    await placed.error(keyspaces.updateKeyspace({ ...terms, replicas: 2 }));
   const { descriptor } = there((await placed.ranges())[1]);
   const split = { range: expectedOf(descriptor), splitKey: utf8ToBytes("P"), atOnce: true };
   await placed.run(ownership.splitRange({ group: descriptor.group, ...split }));

@@ -10,6 +10,7 @@ import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import * as today from "../../src/directory/server/process/server-core.ts";
 import { backupOf, imageIn } from "../backup/support.ts";
 import {
+  LAST_RELEASE,
   CLUSTER_VERSIONS,
   moduleOf,
   type Release,
@@ -22,12 +23,10 @@ const CALLER = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };
 const AT = { keyspace: "a", key: utf8ToBytes("x") };
 const CALLERS = ["today's server", "a released server"];
-const CASES = (["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const).flatMap((release) =>
-  CALLERS.map((caller) => [release, caller] as const),
-);
+const CASES = CALLERS.map((caller) => [LAST_RELEASE, caller] as const);
 
 async function coresFor(caller: string, callerId: ServerId, release: Release) {
-  const file = release === "0.2.0" ? "server/server-core.js" : "server/process/server-core.js";
+  const file = "server/process/server-core.js";
   const released = moduleOf<typeof today>(await releasedBuild(release), file);
   const [ofCaller, ofOthers] = caller === CALLERS[0] ? [today, released] : [released, today];
   return (id: ServerId) => (id === callerId ? ofCaller : ofOthers).createServerCore;
@@ -115,27 +114,6 @@ test.each(CASES)(
     expect(rangeCounts).toEqual([802]);
   },
 );
-
-test("a drain is described although servers of 0.5.0 cannot count old copies", async () => {
-  const { cluster, ownership } = await mixed("today's server", "0.5.0");
-  const node = { nodeId: "a", dataUuid: "1".repeat(32), addresses: [], zone: "", capacity: 0 };
-  const request = { ...node, labels: {}, severalShards: true, requestId: requestId("node") };
-  await cluster.answer(ownership.register(request, WAIT));
-  const question = { nodeId: "a", countOldCopies: true, countUnflushed: true };
-  const described = await cluster.answer(ownership.describeNode(question, WAIT));
-  expect(described).toMatchObject({ rangesMovable: 0, oldCopies: 0 });
-});
-
-test("no recovery begins while servers of 0.2.0, which have no fence, are a quorum", async () => {
-  const { admin, cluster } = await mixed("today's server", "0.2.0");
-  for (const id of [2, 3]) cluster.crash(id as ServerId);
-  await cluster.clock.advance(3_000);
-  const request = { apply: true, ownersStopped: true, acceptDataLoss: false, waitForNodes: [] };
-  await expect(cluster.answer(admin.recover(request as never, WAIT))).rejects.toThrow(
-    "older release (1, 4, 5, 6); upgrade",
-  );
-  expect(cluster.core(CALLER).clusterFacts.abstention()).toBeUndefined();
-});
 
 test.each(CASES)(
   "%s: %s relays reads of an unplaced shard that it has left",

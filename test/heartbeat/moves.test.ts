@@ -7,7 +7,6 @@ import { freshId, SETTINGS } from "../kit/virtual/calls.ts";
 import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { latch } from "../kit/virtual/time.ts";
-import { holding } from "../server/held-cluster.ts";
 import { there } from "../there.ts";
 import { CopyingRig } from "./copying-rig.ts";
 import { Rig } from "./rig.ts";
@@ -287,19 +286,6 @@ test("a check of the map does not wait for such a node, and an export is refused
   await expect(rig.answer(rig.at().cluster.issueDataPass(request, WAIT))).rejects.toThrow(
     /a is on Heartbeat/,
   );
-});
-
-test("a node serves at cluster version 6, and takes part in moves once the version rises", async () => {
-  let hold: number | undefined = 6;
-  const rig = await CopyingRig.withData({}, { coreOf: holding(() => hold) });
-  await rig.joined("b");
-  expect(await rig.tryMove("g", "b")).toMatchObject({ error: { metadata: { cause: "noMover" } } });
-  expect(rig.traffic.at(-1)?.answer.notice).toMatch(/copy_address needs cluster version 7/);
-  hold = undefined;
-  rig.restartAll();
-  await rig.pass(15_000);
-  await (await rig.startMove("g", "b")).reaches("settle");
-  await rig.expectAllWrites();
 });
 
 test("an idle beat and its answer do not grow with the ranges", async () => {

@@ -75,20 +75,6 @@ test("two clones of a node are told apart at their second beat", async () => {
   await expect(next(other)).rejects.toThrow("SESSION_CLOSED");
 });
 
-test("a node waits until the last server has been upgraded", async () => {
-  let version = 5;
-  const rig = await Rig.start({ versionOf: (id) => (id === 3 ? version : undefined) });
-  const node = rig.launch("a");
-  expect(await rig.beatOnce({})).toMatchObject({
-    error: { reason: "TRANSIENT", metadata: { cause: "clusterVersion" } },
-  });
-  expect(rig.root.nodes.size).toBe(0);
-  version = 6;
-  rig.restartAll();
-  await rig.until(() => node.table.size > 0);
-  expect(node.exit).toBeUndefined();
-});
-
 // Running nodes hold these bytes while their servers are upgraded. Never change them.
 test("form 1 of tokens and tickets stays readable", () => {
   const token = there(

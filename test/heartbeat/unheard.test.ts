@@ -1,7 +1,6 @@
 // Beats that acknowledge no answer, and a second process of a running node (law 50).
 
 import { expect, test } from "vitest";
-import { decodeToken } from "../../src/directory/server/features/heartbeat/token.ts";
 import { LINEARIZABLE } from "../kit/virtual/calls.ts";
 import { WAIT } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
@@ -46,12 +45,6 @@ test("a node that hears again after an outage of the servers keeps all its range
   await rig.until(() => node.served.length === 2);
   expect(node.served.map(({ epoch }) => epoch)).toEqual(epochs);
   expect(rig.traffic.some(({ answer }) => answer.notice.includes("no answer"))).toBe(true);
-});
-
-test("tokens keep form 1 until every server can read form 2", async () => {
-  const rig = await Rig.start({ versionOf: () => 6 });
-  const { token } = await rig.owner("a", [""]);
-  expect([token[0], decodeToken(token)?.staleAtMs]).toEqual([1, undefined]);
 });
 
 test.each(["stops", "crashes"])("a second process that %s leaves no trace", async (end) => {

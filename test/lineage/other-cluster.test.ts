@@ -1,22 +1,12 @@
 // Nodes whose local data belongs to another cluster than the one that answers (law 49).
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { CoordinationError, JoinOptions } from "../../src/index.ts";
 import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
 import { cadastreOf } from "../kit/virtual/clients.ts";
 import { there } from "../there.ts";
-import { Site, UNSERVED } from "./site.ts";
+import { withoutLineage, Site, UNSERVED } from "./site.ts";
 
 const OTHER = /belongs to another cluster.*cluster rebuild.*only a test.* delete a and its store$/;
-
-/** Leaves a node's directory and store as release 0.5.0 would have written them. */
-async function withoutLineage(site: Site, id: string): Promise<void> {
-  const data = await site.directories.open(id);
-  await there(data.lineage).write(undefined as never);
-  await data.close();
-  const entries = [{ key: utf8ToBytes("lineage"), value: undefined }];
-  await there(site.stores.get(id)).apply([{ namespace: "#serial", entries }]);
-}
 
 async function lineageOf(site: Site, id: string): Promise<string | undefined> {
   const copy = new MemoryNodeData();
@@ -208,17 +198,6 @@ test("marks of 0.5.0 do not take the lineage of a cluster whose epochs have pass
   site.putServers(right);
   start(false);
   await site.until(async () => site.served("a") === 8);
-});
-
-test("running nodes take the lineage when a held cluster reaches version 7", async () => {
-  let version = 6;
-  const site = await Site.filled("ab", { versionOf: () => version });
-  expect(await lineageOf(site, "a")).toBeUndefined();
-  version = 7;
-  site.cluster.restartAll();
-  await site.pass(25_000);
-  expect(await lineageOf(site, "a")).toBe(there(site.cluster.root.lineage));
-  expect([...site.starts.values()]).toEqual([1, 1]);
 });
 
 test("only the operator's word changes a lineage, and not to a cluster that is behind the data", async () => {

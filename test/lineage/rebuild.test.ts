@@ -1,7 +1,7 @@
 // Clusters that take their lineage from their nodes: a rebuild, and a restore of an old backup.
 import { expect, test } from "vitest";
 import { there } from "../there.ts";
-import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
+import { withoutLineage, NOT_FOUND, Site, UNSERVED } from "./site.ts";
 
 test.each([1, 3])(
   "a rebuild reads every write back, with %d copies after moves",
@@ -175,41 +175,34 @@ test("an empty cluster names the generation for the rebuild, and a lower one gra
 });
 
 test.each([
-  { isRunning: true, isHeld: false, acceptDataLoss: false },
-  { isRunning: true, isHeld: true, acceptDataLoss: false },
-  { isRunning: false, isHeld: true, acceptDataLoss: false },
-  { isRunning: false, isHeld: false, acceptDataLoss: true },
+  { isRunning: true, acceptDataLoss: false },
+  { isRunning: false, acceptDataLoss: false },
+  { isRunning: false, acceptDataLoss: true },
 ])(
   "a backup without a lineage takes that of its nodes: %o",
-  async ({ acceptDataLoss, isHeld, isRunning }) => {
-    let version = 6;
-    const site = await Site.filled("ab", { versionOf: () => version });
+  async ({ acceptDataLoss, isRunning }) => {
+    const site = await Site.filled("ab", { versionOf: () => 7 });
     const backup = await site.backup();
-    version = 7;
-    site.cluster.restartAll();
-    await site.pass(25_000);
     const lineage = there(site.cluster.root.lineage);
     if (!isRunning) await site.kill();
-    version = isHeld ? 6 : 7;
-    await site.restore(backup, { acceptDataLoss });
+    await site.restore(backup, { acceptDataLoss, isOfVersion6: true });
     if (!isRunning) {
       await site.pass(120_000);
       for (const id of "ab") site.start(id);
     }
     await site.untilRead("first");
-    version = 7;
-    site.cluster.restartAll();
     await site.pass(120_000);
     expect(site.cluster.root.lineage).toBe(lineage);
   },
 );
 
 test("a restored cluster whose nodes have no lineage draws one, and they take it", async () => {
-  let version = 6;
-  const site = await Site.filled("a", { versionOf: () => version });
+  const site = await Site.filled("a", { versionOf: () => 7 });
   const backup = await site.backup();
-  version = 7;
-  await site.restore(backup);
+  await site.kill();
+  await withoutLineage(site, "a");
+  await site.restore(backup, { isOfVersion6: true });
+  site.start("a");
   await site.until(async () => site.cluster.root.lineage !== undefined, 90_000);
   await site.pass(25_000);
   await site.kill();

@@ -19,7 +19,7 @@ import type { Client } from "../../src/library/client/client.ts";
 import { localRefusal } from "../../src/library/client/errors.ts";
 import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
 import { MemoryTransfers } from "../../src/testing/replication/memory-transfers.ts";
-import { backupOf, diskOf, nextOf, restore } from "../backup/support.ts";
+import { type RestoreChoices, backupOf, diskOf, nextOf, restore } from "../backup/support.ts";
 import { startCommand } from "../kit/virtual/cli.ts";
 import { cadastreOf, clientOf, VirtualClients } from "../kit/virtual/clients.ts";
 import { type Disk, VirtualCluster, type VirtualClusterOptions } from "../kit/virtual/cluster.ts";
@@ -188,7 +188,7 @@ export class Site {
     return backupOf(this.cluster);
   }
 
-  restore(backup: Uint8Array, choices: Partial<NewGeneration> = {}): Promise<void> {
+  restore(backup: Uint8Array, choices: RestoreChoices = {}): Promise<void> {
     return restore(this.cluster, backup, { ownersStopped: true, ...choices });
   }
 
@@ -319,4 +319,13 @@ export class Site {
     };
     return node.run(claim, handler, { readOnly: value === undefined });
   }
+}
+
+/** Leaves a node's directory and store as release 0.5.0 would have written them. */
+export async function withoutLineage(site: Site, id: string): Promise<void> {
+  const data = await site.directories.open(id);
+  await there(data.lineage).write(undefined as never);
+  await data.close();
+  const entries = [{ key: utf8ToBytes("lineage"), value: undefined }];
+  await there(site.stores.get(id)).apply([{ namespace: "#serial", entries }]);
 }

@@ -16,7 +16,7 @@ async function found(initial: Readonly<Record<number, number>>) {
   const olds = new Set<number>();
   const cluster = new VirtualCluster({
     coreOf: holding((id) => holds.get(id)),
-    versionOf: (id) => (olds.has(id) ? 4 : undefined),
+    versionOf: (id) => (olds.has(id) ? 7 : undefined),
   });
   const settled = async (): Promise<number> => {
     await cluster.clock.advance(5_000);
@@ -45,48 +45,45 @@ async function found(initial: Readonly<Record<number, number>>) {
   return { add, change, cluster, holds, olds, restart, settled };
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  "a cluster that is founded with %i rises to it",
-  async (hold) => {
-    const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
-    expect(cluster.root.version).toBe(hold);
-    expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
-  },
-);
+test.each([7, 8])("a cluster that is founded with %i rises to it", async (hold) => {
+  const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
+  expect(cluster.root.version).toBe(hold);
+  expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
+});
 
 test.each([ONE, TWO, THREE])("server %i alone holds it, also while it is down", async (id) => {
-  const { cluster, holds, settled } = await found({ [id]: 4 });
-  expect(cluster.root.version).toBe(4);
+  const { cluster, holds, settled } = await found({ [id]: 7 });
+  expect(cluster.root.version).toBe(7);
   cluster.crash(id);
-  expect(await settled()).toBe(4);
+  expect(await settled()).toBe(7);
   holds.clear();
   cluster.restart(id);
   expect(await settled()).toBe(8);
 });
 
 test("the lowest setting counts, and the version rises when the last is removed", async () => {
-  const { cluster, holds, restart } = await found({ 1: 3, 2: 4, 3: 4 });
+  const { cluster, holds, restart } = await found({ 1: 7, 2: 8, 3: 7 });
   const versions = [cluster.root.version];
   holds.clear();
   for (const id of cluster.ids) versions.push(await restart(id));
-  expect(versions).toEqual([3, 4, 4, 8]);
+  expect(versions).toEqual([7, 7, 7, 8]);
 });
 
 test("what a server said before it was rolled back does not raise the version", async () => {
-  const { holds, olds, restart } = await found({ 1: 4 });
+  const { holds, olds, restart } = await found({ 1: 7 });
   olds.add(THREE);
   await restart(THREE);
   holds.clear();
-  expect(await restart(ONE)).toBe(4);
+  expect(await restart(ONE)).toBe(7);
 });
 
 test("every server, and a client through it, refuses a feature and names the holder", async () => {
-  const { cluster, holds, olds, restart } = await found({ 2: 4 });
+  const { cluster, holds, olds, restart } = await found({ 2: 7 });
   await cluster.create("kv");
-  const terms = { keyspace: "kv", leaseDurationMs: 0, renewIntervalMs: 0, replicas: 1 };
+  const terms = { keyspace: "kv", leaseDurationMs: 0, renewIntervalMs: 0, splitBytes: 0 };
   const message =
-    "changing the number of replicas needs cluster version 5, and the cluster is at 4, held by " +
-    "maxClusterVersion on server 2; restart without that setting once you need no rollback";
+    "balancing as a setting of the keyspace needs cluster version 8, and the cluster is at 7, " +
+    "held by maxClusterVersion on server 2; restart without that setting once you need no rollback";
   for (const id of cluster.ids) {
     const request = { ...terms, requestId: requestId("update", cluster.root.revision) };
     const answer = await cluster.result(cluster.at(id).keyspaces.updateKeyspace(request, WAIT));
@@ -104,7 +101,7 @@ test("every server, and a client through it, refuses a feature and names the hol
 
 test("a setting below the cluster's version stops nothing, and is warned of once", async () => {
   const { cluster, holds, restart } = await found({});
-  holds.set(TWO, 4);
+  holds.set(TWO, 7);
   expect(await restart(TWO)).toBe(8);
   await cluster.create("kv", 1, TWO);
   const warned = cluster.warnings.filter(({ event }) => event === "maxClusterVersionPassed");
@@ -112,36 +109,43 @@ test("a setting below the cluster's version stops nothing, and is warned of once
 });
 
 test("a server that joins with a setting below the cluster's version is told so", async () => {
-  const { add } = await found({ 4: 4 });
+  const { add } = await found({ 4: 7 });
   const message =
-    "server 4 has maxClusterVersion 4, and the cluster is at 8 already; " +
+    "server 4 has maxClusterVersion 7, and the cluster is at 8 already; " +
     "restart it without that setting";
   expect(await add(FOUR)).toMatchObject({ error: { message } });
 });
 
+test("a server that joins with the last release is told to upgrade", async () => {
+  const { add, olds } = await found({});
+  olds.add(FOUR);
+  const message = "server 4 does not support cluster version 8; upgrade it";
+  expect(await add(FOUR)).toMatchObject({ error: { message } });
+});
+
 test("a server that joins holds the version until it is removed", async () => {
-  const { add, change, cluster, holds, restart, settled } = await found({ 1: 4, 4: 4 });
+  const { add, change, cluster, holds, restart, settled } = await found({ 1: 7, 4: 7 });
   expect(await add(FOUR)).toMatchObject({ ok: true });
   holds.delete(ONE);
-  expect(await restart(ONE)).toBe(4);
+  expect(await restart(ONE)).toBe(7);
   const holders = async () =>
     (await cluster.answer(cluster.at(TWO).cluster.getStatus({}, WAIT))).versionHolds;
-  expect(await holders()).toEqual([{ serverId: 4, maxClusterVersion: 4 }]);
+  expect(await holders()).toEqual([{ serverId: 4, maxClusterVersion: 7 }]);
   expect(await change({ removeServerIds: [FOUR] })).toMatchObject({ ok: true });
-  expect(await settled()).toBe(4);
+  expect(await settled()).toBe(7);
   await cluster.answer(cluster.at(ONE).cluster.removeServer({ serverId: FOUR }, WAIT));
   expect([await settled(), await holders()]).toEqual([8, undefined]);
 });
 
 test("a restore keeps the version while it is held, and never lowers it", async () => {
-  const { cluster, holds, settled } = await found({ 1: 4 });
+  const { cluster, holds, settled } = await found({ 1: 7 });
   const backup = await backupOf(cluster);
   await restore(cluster, backup);
-  expect(await settled()).toBe(4);
+  expect(await settled()).toBe(7);
   holds.clear();
   await restore(cluster, backup, { generation: 2 });
   expect(await settled()).toBe(8);
-  holds.set(ONE, 4);
+  holds.set(ONE, 7);
   await restore(cluster, await backupOf(cluster), { generation: 3 });
   expect(await settled()).toBe(8);
 });

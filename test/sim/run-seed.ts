@@ -5,7 +5,6 @@
  */
 
 import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
-import { HEARTBEAT_VERSION } from "../../src/common/base/cluster-version.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import { AUTO } from "./actors/keyspaces.ts";
@@ -300,9 +299,8 @@ class SeedSimulation {
   }
 
   async #demandTables(): Promise<void> {
-    const { clock, heartbeats, rootState, shardOracle } = this.#world;
-    // The version is raised only when all servers answer, and some of them may never again.
-    if (heartbeats === undefined || rootState.version < HEARTBEAT_VERSION) return;
+    const { clock, heartbeats, shardOracle } = this.#world;
+    if (heartbeats === undefined) return;
     const endMs = clock.nowMs() + REST_WITHIN_MS;
     for (;;) {
       const wrong = heartbeats.complaint([shardOracle.shard.state]);

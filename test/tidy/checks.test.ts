@@ -34,19 +34,17 @@ test("a header has 2 to 12 lines, in either comment form, after a hash-bang", ()
   expect(found(checkHeaders, "src/a.ts", "// More.\n".repeat(13))).toBe(1);
 });
 
-test("a file is too long at 401 lines, a test at 601", () => {
+test("a file is too long at 701 lines", () => {
   const sizes: Check = (sources) => checkSizes(sources, {});
-  expect(found(sizes, "src/a.ts", lines(400))).toBe(0);
-  expect(found(sizes, "src/a.ts", lines(401))).toBe(1);
-  expect(found(sizes, "test/a.test.ts", lines(600))).toBe(0);
-  expect(found(sizes, "test/a.test.ts", lines(601))).toBe(1);
+  expect(found(sizes, "src/a.ts", lines(700))).toBe(0);
+  expect(found(sizes, "src/a.ts", lines(701))).toBe(1);
 });
 
 test("an exemption from the size has a bound, and must still be needed", () => {
   const sizes: Check = (sources) =>
-    checkSizes(sources, { "src/a.ts": { linesMax: 450, reason: "one table" } });
-  expect(found(sizes, "src/a.ts", lines(450))).toBe(0);
-  expect(found(sizes, "src/a.ts", lines(451))).toBe(1);
+    checkSizes(sources, { "src/a.ts": { linesMax: 750, reason: "one table" } });
+  expect(found(sizes, "src/a.ts", lines(750))).toBe(0);
+  expect(found(sizes, "src/a.ts", lines(751))).toBe(1);
   expect(found(sizes, "src/a.ts", lines(300))).toBe(1);
   expect(sizes([])).toHaveLength(1);
 });

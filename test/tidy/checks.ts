@@ -4,8 +4,7 @@ import { lineAt, type Source } from "./source.ts";
 
 export type Exemption = { readonly linesMax: number; readonly reason: string };
 
-const SOURCE_LINES_MAX = 400;
-const TEST_LINES_MAX = 600;
+const LINES_MAX = 700;
 const FOLDER_FILES_MAX = 20;
 const COLUMNS_MAX = 100;
 const HEADER_LINES_MIN = 2;
@@ -52,11 +51,10 @@ export function checkSizes(
   exemptions: Readonly<Record<string, Exemption>>,
 ): string[] {
   const tooLong = sources.flatMap((source) => {
-    const usualMax = isTest(source) ? TEST_LINES_MAX : SOURCE_LINES_MAX;
-    const linesMax = exemptions[source.path]?.linesMax ?? usualMax;
+    const linesMax = exemptions[source.path]?.linesMax ?? LINES_MAX;
     const lines = source.text.trimEnd().split("\n").length;
     if (lines > linesMax) return [`${source.path}: ${lines} lines, at most ${linesMax}`];
-    const isNeedless = source.path in exemptions && lines <= usualMax;
+    const isNeedless = source.path in exemptions && lines <= LINES_MAX;
     return isNeedless ? [`${source.path}: its size exemption is no longer needed`] : [];
   });
   const known = new Set(sources.map((source) => source.path));

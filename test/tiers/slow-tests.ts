@@ -68,16 +68,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   {
     sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net
       src/directory/server src/library/fence src/library/replication`,
-    tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade
-      integration/upgrade/rollback integration/upgrade/older-rollback compat/split-cluster
-      integration/upgrade/rollback-to-0-4 integration/upgrade/rollback-to-0-5
-      integration/compat/other-libraries`,
-  },
-  {
-    sources: `src/common/disk src/directory/server src/library/fence src/library/level
-      src/library/node src/library/replication`,
-    tests: `integration/upgrade/older-level-upgrade integration/upgrade/level-upgrade-from-0-4
-      integration/upgrade/level-upgrade-from-0-5`,
+    tests: "integration/upgrade/rollback",
   },
   {
     sources: `src/common/disk src/directory/backup src/directory/machine src/directory/storage

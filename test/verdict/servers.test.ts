@@ -135,15 +135,6 @@ test("a server without a quorum answers, and calls no node up", async () => {
   });
 });
 
-test("during an upgrade a server answers from its own replicas", async () => {
-  const cluster = new VirtualCluster({ versionOf: (id) => (id === 3 ? 3 : undefined) });
-  await cluster.clock.advance(5_000);
-  const { follower } = await followerAndLeader(cluster);
-  const { length } = cluster.forwards;
-  expect(await verdictAt(cluster, follower)).toMatchObject({ verdict: "healthy", problems: [] });
-  expect(cluster.forwards.slice(length).filter(({ from }) => from === follower)).toEqual([]);
-});
-
 test("recent events gather the changes of a moment, and name the owners of that time", async () => {
   const { client, cluster, grant, run } = await splittable();
   for (const key of ["a", "b"]) await run(grant(key, "n1"));

@@ -27,6 +27,8 @@ export const LATE_NODES_VERSION = 7;
 export const KEYSPACE_FIELDS_VERSION = 7;
 export const OWN_TOOL_VERSION = 7;
 export const DURABILITY_VERSION = 8;
+/** Nodes and clients are served from this version on. Below it, a server only keeps its logs. */
+export const SERVED_VERSION = 7;
 /** The highest that this program supports. It is not released yet, so it may still grow. */
 export const SUPPORTED_VERSION: number = DURABILITY_VERSION;
 
@@ -46,11 +48,15 @@ export function holdText(holds: readonly VersionHold[], version: number): string
   return `maxClusterVersion on server ${[...new Set(ids)].toSorted((a, b) => a - b).join(", ")}`;
 }
 
+/** What a cluster below {@link SERVED_VERSION} waits for. */
+export const REACH_SERVED_VERSION: string =
+  "start every server with this release, or remove one that is lost with `cadastre cluster remove`";
+
 /** The error text for a feature that the cluster does not have yet. */
 export function upgradeNeededText(
   feature: string,
   version: number,
-  needed: number = PLACEMENT_VERSION,
+  needed: number,
   holds: readonly VersionHold[] = [],
 ): string {
   const cause = `${feature} needs cluster version ${needed}, and the cluster is at ${version}`;

@@ -4,7 +4,7 @@
 
 export const VERDICTS = ["healthy", "degraded", "noLeader", "noQuorum"] as const;
 
-/** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, nobody leads yet. */
+/** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, but does not serve. */
 export type Verdict = (typeof VERDICTS)[number];
 
 /** A quarantined server has the released kind `serverDown`. Its summary ends with these words. */
@@ -18,7 +18,8 @@ export function verdictOf(
   problems: readonly { readonly kind: string; readonly severity: string }[],
 ): Verdict {
   if (problems.some(({ kind }) => kind === "noQuorum")) return "noQuorum";
-  if (problems.some(({ kind }) => kind === "noLeader")) return "noLeader";
+  if (problems.some(({ kind }) => kind === "noLeader" || kind === "clusterTooOld"))
+    return "noLeader";
   return problems.some(({ severity }) => severity !== "notice") ? "degraded" : "healthy";
 }
 

@@ -20,7 +20,7 @@ export interface SurvivingReplica {
 }
 
 export interface FenceState {
-  /** Release 0.2.0 has no recovery fence. */
+  /** Always true. Servers of 0.6.0 read it. */
   readonly canBeFenced: boolean;
   readonly fence: FenceRecord | undefined;
 }
@@ -74,14 +74,6 @@ export function planRecovery(root: RootState, survivors: readonly Survivor[]): P
     throw new BackupError(
       `a majority of the servers answers (${idsText(survivors)})`,
       "there is nothing to recover; see `cadastre cluster --help` for how to replace a server",
-    );
-  }
-  const older = survivors.filter(({ canBeFenced }) => !canBeFenced);
-  const unstoppable = best.find((copy) => isQuorum(older, copy));
-  if (unstoppable !== undefined) {
-    throw new BackupError(
-      `group ${unstoppable.group} would keep running on an older release (${idsText(older)})`,
-      "upgrade them first",
     );
   }
   const sources = best.map(({ group, lastIndex, serverId }) => ({ group, serverId, lastIndex }));

@@ -26,7 +26,7 @@ import { type Lineage, dials } from "./connect/handshake.ts";
 import { Knocker } from "./connect/knocker.ts";
 import { PeerLocation } from "./connect/peer-location.ts";
 import { LogLimit } from "./log-limit.ts";
-import { type NetworkContext, type Offer, PeerLink, type PeerStats } from "./stream/peer-link.ts";
+import { type NetworkContext, PeerLink, type PeerStats } from "./stream/peer-link.ts";
 import type { OnForward } from "./forward/forward-receiver.ts";
 import { PeerServer } from "./peer-server.ts";
 import { type SendStats, SnapshotSender } from "./snapshots/snapshot-sender.ts";
@@ -146,9 +146,8 @@ class GrpcPeerNetwork implements PeerNetwork {
       randomFraction: options.randomFraction ?? Math.random,
     };
     const addressOf = (id: ServerId): string | undefined => this.#peers.get(id)?.location.address;
-    const offers = (id: ServerId, what: Offer): boolean =>
-      this.#peers.get(id)?.link.offers(what) === true;
-    this.#forwarder = new GrpcForwarder(this.#context, addressOf, offers);
+    const isReachable = (id: ServerId): boolean => this.#peers.get(id)?.link.isReachable === true;
+    this.#forwarder = new GrpcForwarder(this.#context, addressOf, isReachable);
     this.forwarder = this.#forwarder;
     this.#snapshotSource = new GrpcSnapshotSource(this.#context, addressOf);
     this.snapshotSource = this.#snapshotSource;

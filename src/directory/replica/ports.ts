@@ -239,7 +239,7 @@ export interface SnapshotChunk {
   readonly bytes: Bytes;
 }
 
-/** Given with a tick if groups may go idle, which takes cluster version 6. */
+/** Given with a tick if groups may go idle. */
 export interface Idling {
   /** The tick intervals until the next tick, if every replica stays idle. */
   readonly sleepTicks: number;

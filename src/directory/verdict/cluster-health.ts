@@ -2,7 +2,11 @@
 // a quorum, how many more servers may be lost, which server is behind. Pure; no answer is a fact,
 // too.
 import type { ServerId, Term } from "../../common/base/brands.ts";
-import { FIRST_VERSION, type VersionHold } from "../../common/base/cluster-version.ts";
+import {
+  SERVED_VERSION,
+  FIRST_VERSION,
+  type VersionHold,
+} from "../../common/base/cluster-version.ts";
 import { type Verdict, verdictOf } from "../../common/base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../../common/wire/api.ts";
 import type { ServerVitals } from "../../common/wire/rpcs/cluster/status.ts";
@@ -129,6 +133,7 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
     ...parts.flatMap(forecasts),
     ...findings.map((finding) => withTlsRemedy(finding, parts)),
     ...(groups.length === 0 ? [withoutMembers(servers)] : groupFindings(groups, counted)),
+    ...versionFindings(parts, groups),
     ...counted.flatMap((server) => serverFindings(server, counted)),
   ]);
   return {
@@ -190,6 +195,18 @@ function* groupFindings(
       yield { kind: "noLeader", subject, cause: "an election is in progress" };
     }
   }
+}
+
+/** The root's leader knows the version. One that has applied only its noop is founding a cluster. */
+function versionFindings(
+  parts: readonly ClusterStatus[],
+  groups: readonly GroupHealth[],
+): Finding[] {
+  const leader = parts.find(({ header }) => header.serverId === groups[0]?.leaderServerId);
+  const version = Math.max(...parts.map((one) => one.clusterVersion ?? FIRST_VERSION));
+  if (version >= SERVED_VERSION || (leader?.header.revision ?? 0) <= 1) return [];
+  const cause = `it is at version ${version}, which rises only when every server answers`;
+  return [{ kind: "clusterTooOld", subject: "0", cause }];
 }
 
 function serverFindings(server: ServerHealth, all: readonly ServerHealth[]): Finding[] {

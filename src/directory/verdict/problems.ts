@@ -74,7 +74,11 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
 const LEADING_PER_KIND = 5;
 
 /** These decide the verdict, so they are listed even before their causes. */
-const OUTAGES: ReadonlySet<string> = new Set<ProblemKind>(["noQuorum", "noLeader"]);
+const OUTAGES: ReadonlySet<string> = new Set<ProblemKind>([
+  "noQuorum",
+  "noLeader",
+  "clusterTooOld",
+]);
 
 export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: readonly T[]): T[] {
   const tier = ({ kind }: T): number => (OUTAGES.has(kind) ? 0 : 1);

@@ -38,10 +38,10 @@ export function nodeOfProblem({
 const CLUSTER_KINDS: ReadonlySet<string> = new Set<ProblemKind>(["restoreWaits", "stateLost"]);
 /** The subject of these is a group. While one lasts, that group's other problems are unknown. */
 const GROUP_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
+  "clusterTooOld",
   "noLeader",
   "noQuorum",
   "shardSilent",
-  "shardUnchecked",
 ]);
 
 /** Whether the problem affects everything in these shards. Without `shards`, any shard counts. */

@@ -115,12 +115,6 @@ test.each([
   expect(warnings).toHaveLength(count);
 });
 
-test("a cluster that may have older servers does not list the problem", async () => {
-  const { must, problems } = await services({}, { versionOf: () => 5 });
-  expect((await must(`${GRANT} other`)).stderr).toContain(NOTE);
-  expect(await problems()).toEqual([]);
-});
-
 test("a node that restarts with other keyspaces is listed for what it inherits", async () => {
   const { join, must, placed, problems } = await services();
   await must(`${GRANT} own`);

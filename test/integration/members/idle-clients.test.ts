@@ -2,15 +2,14 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
-import { moduleOf, releasedBuild, ROOT, TODAY } from "../../kit/processes/builds.ts";
+import { moduleOf, ROOT, TODAY } from "../../kit/processes/builds.ts";
 import { startProgram } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { holdFor, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
-test.each([false, true])("the only server is replaced (released: %s)", async (isReleased) => {
-  const { binary } = isReleased ? await releasedBuild("0.4.0") : TODAY;
-  const cluster = await RealCluster.start(1, {}, { binaryOf: () => binary });
+test("the only server is replaced", async () => {
+  const cluster = await RealCluster.start(1);
   const { connect } = moduleOf<typeof library>(TODAY, "index.js");
   const cadastre = connect(cluster.endpoints);
   onTestFinished(() => cadastre.close());
@@ -18,8 +17,6 @@ test.each([false, true])("the only server is replaced (released: %s)", async (is
   await cadastre.ensureKeyspace("k", { partitions: 1, data: "none" });
   await cluster.inProcessVerbs.must("cluster add", grpc, "--voter");
   await cluster.inProcessVerbs.must("cluster remove 1");
-  // A server of 0.4.0 does not delay its stop.
-  if (isReleased) await holdFor(6_000);
   expect(await cluster.terminate(1)).toBe(0);
   expect((await cadastre.client.directory.listNodes({})).header.serverId).toBe(2);
 

@@ -9,7 +9,7 @@ import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import * as library from "../../../src/index.ts";
 import { openLevelStore } from "../../../src/library/level/index.ts";
 import { registerSdk } from "../../api/observe/sdk.ts";
-import { moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
+import { LAST_RELEASE, moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
@@ -96,7 +96,7 @@ async function startNode(cadastre: library.Cadastre, dataDir: string): Promise<S
 }
 
 test("servers, replicated nodes and a released client turn TLS on and off", SLOW, async () => {
-  const released = moduleOf<typeof library>(await releasedBuild("0.4.0"), "index.js");
+  const released = moduleOf<typeof library>(await releasedBuild(LAST_RELEASE), "index.js");
   const [{ cluster, open, restart }, sdk] = [await startCluster(3), registerSdk()];
   const run = (stage: Stage, line: string) =>
     cluster.inProcessVerbs.must(line, ...flagsOf(atStage(stage, admin)));

@@ -11,7 +11,7 @@ import type { RootCommand } from "../../../src/directory/machine/root/commands.t
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
 import { keyspaceFieldsCodec } from "../../../src/directory/machine/root/keyspace-fields.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { inReleasedForm } from "../../../src/directory/machine/root/released-keyspaces.ts";
+import { inReleasedForm } from "../../../src/directory/machine/past/keyspace-forms.ts";
 import { there } from "../../there.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness, SETTINGS } from "./harness.ts";

@@ -54,13 +54,6 @@ test("an idle server ticks under six times a second, and its groups stay current
   }
 });
 
-test("no group idles before cluster version 6", async () => {
-  const { rates } = await idleCluster({ versionOf: (id) => (id === 3 ? 5 : undefined) });
-  const { heartbeats, ticks } = await rates(5);
-  expect(ticks).toBe(20);
-  expect(Math.min(...heartbeats)).toBeGreaterThanOrEqual(20);
-});
-
 test("while a session runs, the root idles, the shard is calm, and no server sleeps", async () => {
   const { cluster, rates } = await idleCluster();
   await join(cluster, await cluster.leader(SHARD), "n1");

@@ -126,25 +126,6 @@ test("members that all lack the data are each granted the range once", async () 
   expect((await scene.ranges())[0]?.descriptor).toMatchObject({ epoch, owner: undefined });
 });
 
-test("version 3 ignores a node's status, and version 4 waits for it", async () => {
-  let version = 3;
-  const scene = new Scene({ versionOf: (id) => (id === 3 ? version : undefined) });
-  expect((await scene.start("a", { storeError: "EIO" })).protocol).toBeUndefined();
-  const options = { ...LOCAL, minInSync: 2 };
-  await expect(scene.create(options)).rejects.toThrow("needs cluster version 4");
-  expect(scene.shard.version).toBe(3);
-  version = 4;
-  scene.cluster.crash(3 as ServerId);
-  scene.cluster.restart(3 as ServerId);
-  await scene.cluster.until(() => scene.shard.version === 4, 10_000);
-  const created = scene.cadastre.ensureKeyspace("kv", options);
-  await scene.pass(1_000);
-  expect((await scene.checkIn("a")).protocol).toBe(2);
-  await scene.run(created);
-  await scene.until({ a: 1 });
-  expect(minInSyncOf(scene.shard, 1)).toBe(2);
-});
-
 test("nodes that a third does not reach probe each other, and only changes are logged", async () => {
   const scene = new Scene();
   for (const id of ["a", "b", "c"]) await scene.start(id);

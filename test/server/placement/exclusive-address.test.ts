@@ -74,13 +74,11 @@ test("a node that has left frees its address at once", async () => {
   expect(nowMs() - startMs).toBeLessThan(400);
 });
 
-test("a placeholder, a process outside node:cluster and an older cluster are not checked", async () => {
+test("a placeholder and a process outside node:cluster are not checked", async () => {
   const { join, nodes } = await workers();
   for (const id of ["a", "b"]) await nodes.run(join(id, { address: "host:0" }));
   for (const id of ["c", "d"]) await nodes.join(id, { address: "host:80" });
-  const older = await workers({ versionOf: () => 4 });
-  for (const id of ["a", "b"]) await older.nodes.run(older.join(id));
-  expect([nodes, older.nodes].map(({ cluster }) => cluster.root.nodes.size)).toEqual([4, 2]);
+  expect(nodes.cluster.root.nodes.size).toBe(4);
 });
 
 test("a dead shard blocks no join, and the other shards still guard the address", async () => {

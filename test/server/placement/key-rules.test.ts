@@ -159,13 +159,6 @@ test("functions, nodes without rules and other keyspaces are not compared", asyn
   await expect(join("f", { key: OLD, keyspaces: "all" })).rejects.toThrow("exactly one");
 });
 
-test("a cluster at version 4 compares nothing", async () => {
-  const { causes, cluster, start } = await fleet({ versionOf: () => 4 });
-  await start("a", OLD);
-  await start("b", NEW);
-  expect([cluster.root.nodes.size, await causes()]).toEqual([2, []]);
-});
-
 test("a cluster at version 7 takes no report of links", async () => {
   const { nodes } = await fleet({ versionOf: () => 7 });
   const report = { keyspace: "kv", senderId: "s", isProxy: true, isReady: true, links: [] };

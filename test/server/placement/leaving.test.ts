@@ -1,7 +1,6 @@
 // What a clean stop leaves behind: no session, no problem in `status`, and in the end no name.
 import { expect, test } from "vitest";
 import type { MonotonicMs } from "../../../src/common/base/brands.ts";
-import { COPIES_VERSION } from "../../../src/common/base/cluster-version.ts";
 import { REGISTRY_BYTES_MAX, registryBytesOf } from "../../../src/directory/machine/root/nodes.ts";
 import type { RootState } from "../../../src/directory/machine/root/state.ts";
 import {
@@ -86,19 +85,6 @@ test("a node that has left comes back at once with an empty directory", async ()
   await placed.until({ a: 12 }, 1_000);
 });
 
-test("in an older cluster a node leaves without a wait or a warning", async () => {
-  const placed = await VirtualNodes.with(["a"], {}, { versionOf: () => COPIES_VERSION });
-  const warnings: Error[] = [];
-  there(placed.nodes.get("a")).on("warning", (error) => void warnings.push(error));
-  const startMs = placed.cluster.clock.nowMs();
-  await leave(placed, "a");
-  expect(placed.cluster.clock.nowMs() - startMs).toBeLessThan(400);
-  expect(warnings).toEqual([]);
-  const { nodes } = await placed.run(placed.client.directory.listNodes({}));
-  expect(nodes).toMatchObject([{ sessionOpen: true }]);
-  expect(await status(placed)).toEqual(["healthy"]);
-});
-
 test("a keyspace is idle after a leave and critical after a crash, also after removal", async () => {
   const placed = await VirtualNodes.with(["a"]);
   await leave(placed, "a");
@@ -157,13 +143,10 @@ function removal(placed: VirtualNodes, nodeId: string): Promise<string> {
   );
 }
 
-test.each([
-  [5, "NOT_FOUND"],
-  [6, "removed"],
-])("at cluster version %i, a forgotten node is %s, and then unknown", async (version, first) => {
-  const placed = await withForgotten({ versionOf: () => version });
+test("a forgotten node is removed, and then unknown", async () => {
+  const placed = await withForgotten({});
   expect(await removal(placed, "never")).toBe("NOT_FOUND");
-  expect(await removal(placed, "left")).toBe(first);
+  expect(await removal(placed, "left")).toBe("removed");
   expect(await removal(placed, "left")).toBe("NOT_FOUND");
 });
 

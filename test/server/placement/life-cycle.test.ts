@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { freshId, SETTINGS } from "../../kit/virtual/calls.ts";
+import { freshId } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
@@ -171,66 +170,6 @@ test("a route cache follows a name that is used again with another hash function
   for (const key of ["apple", "pear", "kiwi", "plum"]) {
     expect(old.peek(key)?.descriptor.rangeId).toBe(there(fresh.peek(key)).descriptor.rangeId);
   }
-});
-
-test("replicas are not imported below cluster version 3", async () => {
-  const placed = new VirtualNodes({ versionOf: () => 2 });
-  const { keyspaces } = placed.client;
-  await placed.run(keyspaces.createKeyspace({ name: "kv", ...SETTINGS }));
-  const stage = (intendedReplicas: string[]) => {
-    const rows = [{ startKey: new Uint8Array(), intendedNodeId: "a", intendedReplicas }];
-    return placed.run(keyspaces.stageImport({ keyspace: "kv", importId: "i", part: 0, rows }));
-  };
-  await expect(stage(["a", "b"])).rejects.toThrow("importing replicas needs cluster version 3");
-  expect((await stage([])).stagedRows).toBe(1);
-});
-
-test("new features are rejected by name until every server supports them", async () => {
-  const older = new Set([3]);
-  const placed = new VirtualNodes({ versionOf: (id) => (older.has(id) ? 1 : undefined) });
-  const { client, cluster } = placed;
-  const versions = (): number[] =>
-    cluster.runningIds.map((id) => cluster.core(id).groups.rootState.version);
-  await placed.run(client.keyspaces.createKeyspace({ name: "kv", ...SETTINGS }));
-  const { keyspaces, ownership } = cluster.at(1 as ServerId);
-  const refused = await cluster.result(
-    Promise.all([
-      keyspaces.updateKeyspace(
-        {
-          requestId: freshId(),
-          keyspace: "kv",
-          placement: "auto",
-          leaseDurationMs: 0,
-          renewIntervalMs: 0,
-        },
-        WAIT,
-      ),
-      keyspaces.deleteKeyspace({ keyspace: "kv" }, WAIT),
-      ownership.drainNode({ requestId: freshId(), nodeId: "a" }, WAIT),
-      ownership.removeNode({ nodeId: "a" }, WAIT),
-    ]),
-  );
-  expect(
-    refused.map((one) => !one.ok && one.error.message.split(" needs cluster version 2")[0]),
-  ).toEqual(["automatic placement", "deleting a keyspace", "draining a node", "removing a node"]);
-  cluster.crash(3 as ServerId);
-  await placed.pass(5_000);
-  expect(versions()).toEqual([1, 1]);
-  older.clear();
-  cluster.restart(3 as ServerId);
-  await placed.pass(3_000);
-  expect(versions()).toEqual([8, 8, 8]);
-  older.add(4);
-  cluster.join(4 as ServerId);
-  const addresses = { grpcAddress: "s4:1", peerAddress: "s4:2", httpAddress: "s4:3" };
-  const admin = cluster.at(await cluster.leader(ROOT)).cluster;
-  const server = { serverId: 4 as ServerId, storeUuid: "4".repeat(32), ...addresses };
-  await cluster.answer(admin.putServer(server, WAIT));
-  const lists = { addServerIds: [server.serverId], promoteServerIds: [], removeServerIds: [] };
-  const change = admin.changeMembers({ group: ROOT, ...lists, asOf: 0, dryRun: false }, WAIT);
-  expect(await cluster.result(change)).toMatchObject({
-    error: { message: "server 4 does not support cluster version 8; upgrade it" },
-  });
 });
 
 test("a call that names the keyspace's id is never told NOT_FOUND while it is deleted", async () => {

@@ -5,17 +5,14 @@ import { cadastreOf } from "../../kit/virtual/clients.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { World } from "../../kit/virtual/world.ts";
 
-test.each([
-  [5, ["w1 p", "w2 p"]],
-  [4, []],
-])("at cluster version %i the root keeps the names %j", async (version, names) => {
-  const nodes = await VirtualNodes.with([], {}, { versionOf: () => version });
+test("the root keeps the name that the workers of a process share", async () => {
+  const nodes = await VirtualNodes.with([]);
   const cadastre = cadastreOf(nodes.client, nodes.cluster.clock, { member: "p" });
   for (const id of ["w1", "w2"]) await nodes.run(cadastre.work("kv", () => {}, { id }));
   await nodes.run(cadastre.join({ id: "n", address: "n:1", keyspaces: ["kv"] }));
   const { root } = nodes.cluster;
   expect(root.nodes.size).toBe(3);
-  expect([...root.nodeMembers.entries()].map((entry) => entry.join(" "))).toEqual(names);
+  expect([...root.nodeMembers.entries()].map((entry) => entry.join(" "))).toEqual(["w1 p", "w2 p"]);
 });
 
 test("each connection of a test cluster has a name of its own", async () => {

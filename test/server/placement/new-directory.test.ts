@@ -131,18 +131,6 @@ test("after a restore, both errors about a lost directory name a command that wo
   await placed.until({ a: 12 });
 });
 
-test("below cluster version 4 an id stays bound, and a node needs an address", async () => {
-  const placed = await VirtualNodes.with(["a"], {}, { versionOf: () => 3 });
-  await placed.kill("a");
-  await placed.pass(30_000);
-  await expect(placed.join("a", EMPTY)).rejects.toMatchObject({ reason: "NODE_ID_TAKEN" });
-  const node = { nodeId: "w", dataUuid: "0".repeat(32), zone: "", labels: {}, capacity: 0 };
-  const { message } = await placed.error(
-    placed.client.ownership.register({ ...node, addresses: [] }),
-  );
-  expect(message).toContain("a node without an address needs cluster version 4");
-});
-
 test("a directory that is newer than the backup is told how to report its data", async () => {
   const before = await localOnA();
   const backup = await backupOf(before.cluster);

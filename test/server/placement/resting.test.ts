@@ -1,6 +1,5 @@
 // Idle nodes rest from their reports (decision 0090), with whole servers on virtual time.
 import { expect, test, vi } from "vitest";
-import { COPIES_VERSION } from "../../../src/common/base/cluster-version.ts";
 import type { ListKeyspacesAnswer } from "../../../src/common/wire/api.ts";
 import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
@@ -85,13 +84,6 @@ test("a node whose renewals go unanswered sends no load reports", async () => {
   load.mockClear();
   await placed.pass(15_000);
   expect(load.mock.calls.length).toBe(0);
-});
-
-test("nobody rests while a server could not read a summons", async () => {
-  const versionOf = (id: number) => (id === 3 ? COPIES_VERSION : undefined);
-  const { placed, readiness } = await idle(5_000, { versionOf });
-  await placed.pass(5_000);
-  expect(readiness.mock.calls.length).toBeGreaterThanOrEqual(3 * 9);
 });
 
 test("after a grant, a node reads the record of that keyspace alone", async () => {

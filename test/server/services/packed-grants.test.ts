@@ -33,11 +33,6 @@ test.each(["leader", "follower"] as const)("grants through a %s share entries", 
   expect(entryCount).toBeLessThan(30);
 });
 
-test("nothing is packed while one server could not read it", async () => {
-  const { grantAll, requests } = await setUp(20, { versionOf: (id) => (id === 3 ? 3 : 4) });
-  expect((await grantAll(requests)).entryCount).toBe(20);
-});
-
 test("a hedged copy goes into a later entry, and gets the first answer", async () => {
   const { grantAll, requests } = await setUp(3);
   const { answers, entryCount } = await grantAll([...requests, ...requests]);

@@ -1,7 +1,6 @@
 // What an idle node costs, and how its renewals check its watch (decision 0090), on virtual time.
 import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { GROWTH_VERSION } from "../../../src/common/base/cluster-version.ts";
 import type { WatchFrame, WatchRequest } from "../../../src/common/wire/api.ts";
 import type { ServerChannel } from "../../../src/library/client/channel.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
@@ -176,11 +175,8 @@ test("the watch of an older node has progress every 2 s", async () => {
   expect(frames).toHaveLength(11);
 });
 
-test.each([
-  ["renews rarely", { leaseMs: 60_000 }],
-  ["may renew at an older server", { versionOf: (id: number) => (id === 3 ? GROWTH_VERSION : 6) }],
-])("a node that %s has progress every 2 s", async (_what, options) => {
-  const { framesIn } = await idleNode(options);
+test("a node that renews rarely has progress every 2 s", async () => {
+  const { framesIn } = await idleNode({ leaseMs: 60_000 });
   expect(await framesIn(20_000)).toBe(10);
 });
 

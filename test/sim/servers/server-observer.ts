@@ -4,7 +4,6 @@
  */
 
 import { assert } from "../../../src/common/base/assert.ts";
-import { IDLE_GROUPS_VERSION } from "../../../src/common/base/cluster-version.ts";
 import type { GroupId } from "../../../src/common/base/brands.ts";
 import type { EventHistory } from "../../../src/directory/fanout/history.ts";
 import { Digest } from "../../../src/directory/machine/common/digest.ts";
@@ -22,7 +21,7 @@ import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { ROOT } from "../../kit/virtual/cluster.ts";
 import type { StoresChecker } from "../checkers/raft/p09-stores.ts";
-import { hasIdleHeartbeat, IdleChecker } from "../checkers/raft/idle-groups.ts";
+import { IdleChecker } from "../checkers/raft/idle-groups.ts";
 import { checkHistory } from "../checkers/p22-bounds.ts";
 import type { GroupProperties, Properties } from "../properties/group-properties.ts";
 import type { Shape } from "../shape.ts";
@@ -98,7 +97,7 @@ export class ServerObserver {
   groups(server: SimServer, clock: ProcessClock, core: ServerCore, config: ServerConfig): void {
     if (this.#options.stores.isFallen(server.id)) return;
     const { root, shards } = core.groups;
-    const host = { raft: config.raft, version: () => core.groups.rootState.version };
+    const host = { raft: config.raft };
     this.#replica(server, clock, root.replica, host);
     for (const { access, history } of shards.values()) {
       this.#replica(server, clock, access.replica, host);
@@ -134,7 +133,7 @@ export class ServerObserver {
     server: SimServer,
     clock: ProcessClock,
     replica: Replica<Request, Answer, Event>,
-    { raft, version }: Pick<ServerConfig, "raft"> & { readonly version: () => number },
+    { raft }: Pick<ServerConfig, "raft">,
   ): void {
     const { world, shape, stores, trace, onPassed } = this.#options;
     const { core, group, self } = replica;
@@ -162,7 +161,6 @@ export class ServerObserver {
       properties.onStep(step);
       idleChecker.onStep(step);
       const leadsIdle = after.role === "leader" && core.isIdle;
-      if (hasIdleHeartbeat(output)) checkMayAnnounce(version());
       if (leadsIdle) checkMayIdle(replica.machine.nextDueMs());
       countStep(trace, step);
       const isLeader = after.role === "leader";
@@ -237,10 +235,6 @@ export class ServerObserver {
     const { root, shard } = this.#options.properties();
     return group === ROOT ? root : shard;
   }
-}
-
-function checkMayAnnounce(version: number): void {
-  assert(version >= IDLE_GROUPS_VERSION, "R33: no group idles before every server can follow");
 }
 
 function checkMayIdle(dueMs: number | undefined): void {

@@ -44,7 +44,7 @@ export async function listAllNodes(client: Client, options: CallOptions): Promis
   };
 }
 
-/** Returns each node's state by its id. Routers and older servers tell none. */
+/** Returns each node's state by its id. Routers tell none. */
 export async function nodeStates(
   client: Client,
   options: CallOptions,
@@ -53,7 +53,7 @@ export async function nodeStates(
   return new Map(nodes.map(({ nodeId, state }) => [nodeId, state]));
 }
 
-/** Returns the cluster's problems and its nodes' health. Routers and older servers tell neither. */
+/** Returns the cluster's problems and its nodes' health. Routers tell neither. */
 export function askVerdict(
   client: Client,
   options: CallOptions,

@@ -1,5 +1,5 @@
-// The cluster's own account of why a range is where it is, for the verbs that work without one on a
-// cluster of the first release, or through a router.
+// The cluster's own account of why a range is where it is, for the verbs that work without one
+// through a router.
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import { CoordinationError } from "../../../library/client/errors.ts";

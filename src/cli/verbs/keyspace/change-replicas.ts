@@ -80,8 +80,6 @@ export function warnings(before: KeyspaceRecord, after: KeyspaceRecord): string[
     to > from
       ? "The new copies are built in the background, on nodes with a mover; see `cadastre status`."
       : "The surplus copies are removed in the background, and their data is deleted.",
-    `Warning: with a library before 0.4.0, ensureKeyspace fails unless its replicas option is ` +
-      `${to} or absent. Change or upgrade such programs before they restart.`,
   ];
   if (from === 1) {
     lines.push("Warning: a runAll that writes to several ranges is now refused with INVALID.");

@@ -1,5 +1,5 @@
 // `cadastre keyspace show`: one keyspace's settings, who owns its ranges, and its problems.
-// What an older server or a router cannot tell is left out of the text, and is null in JSON.
+// What a router cannot tell is left out of the text, and is null in JSON.
 import type { Command } from "commander";
 import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";

@@ -1,5 +1,5 @@
 // A storage node as `node list` and `node show` print it. `state` is the word of the cluster's
-// verdict, which routers and older servers do not give.
+// verdict, which routers do not give.
 import type { NodeRecord, PartialAnswer } from "../../../common/wire/api.ts";
 import type { JsonValue } from "../../context.ts";
 import { durationToText } from "../../render/duration.ts";

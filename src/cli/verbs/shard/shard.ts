@@ -110,8 +110,8 @@ function shardRow(shard: ShardRecord, kindOf: KindOf): string[] {
 async function enableShards(world: VerbWorld, context: CliContext, yes: boolean): Promise<void> {
   if (!yes) {
     throw new CliError({
-      message: "this cannot be undone, and storage nodes and routers of 0.1.0 are then refused",
-      remedy: "upgrade them and add --yes",
+      message: "this cannot be undone, and a node or a watch must then follow every shard",
+      remedy: "add --yes",
       exit: EXIT.conflict,
     });
   }

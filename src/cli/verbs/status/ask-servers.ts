@@ -60,7 +60,6 @@ export function withRelayed(
     );
     if (dialError === undefined || via?.status === undefined) return answer;
     const told = await ask(connection.channels(via.address), options, [], id);
-    // An older server answers for itself.
     if (told.status?.header.serverId !== id) return answer;
     return { ...told, address, relay: { serverId: via.status.header.serverId, dialError } };
   };

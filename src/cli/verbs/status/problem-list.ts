@@ -1,7 +1,6 @@
 // The problems that `status` shows. A server lists them, and the CLI adds what it has seen of the
 // servers itself. For a cluster that cannot list them, they follow from its keyspaces.
 import { ROOT_GROUP } from "../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { isQuarantine } from "../../../common/base/verdict.ts";
 import {
@@ -28,7 +27,7 @@ export async function askProblems(
   timeoutMs: number,
 ): Promise<Listed> {
   const leader = health.groups.find(({ group }) => group === ROOT_GROUP)?.leaderServerId;
-  if (health.clusterVersion < COPIES_VERSION || leader === undefined) return failed([]);
+  if (leader === undefined) return failed([]);
   const active = answers.filter(({ status }) => status && status.abstention === undefined);
   const asked = active.find(({ status }) => status?.header.serverId === leader) ?? active[0];
   if (asked === undefined) return failed([]);
@@ -44,7 +43,7 @@ export async function askProblems(
   }
 }
 
-/** Where no status was relayed, as by an older server, the list says who is out of service. */
+/** Where no status was relayed, the list says who is out of service. */
 export function withVouched(
   answers: readonly ServerAnswer[],
   { servers }: ClusterHealth,

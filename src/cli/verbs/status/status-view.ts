@@ -264,6 +264,7 @@ function consequence(health: ClusterHealth): string {
   const { canLose, verdict } = health;
   const working = hasLiveShard(health) ? "the shards with a quorum" : "local reads";
   if (verdict === "noQuorum") return `only ${working} work until more servers are back`;
+  if (health.problems.some(({ kind }) => kind === "clusterTooOld")) return "it serves nobody";
   if (verdict === "noLeader") return "an election is in progress";
   return canLose === 0
     ? "it cannot lose another server"

@@ -2,7 +2,6 @@
 // holds. All come from one GetLoad call per shard of the keyspace.
 import { percentagesOfRate } from "../../../common/base/text/percentages.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { GROWTH_VERSION, upgradeNeededText } from "../../../common/base/cluster-version.ts";
 import { type Headroom, headroomOf } from "../../../common/base/headroom.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";
 import { hasTenants } from "../../../common/keys/composite/tenants.ts";
@@ -57,19 +56,6 @@ export async function readLoad(
     throw new CliError({
       message: `${keyspace.name} has tokens as keys, which have no prefixes; use \`top keys\``,
     });
-  }
-  if (separator !== undefined && keyspace.kind === "hash") {
-    // An earlier leader would cut the keys' hashes at the separator.
-    const { clusterVersion = 1, versionHolds } = await client.cluster.getStatus({}, call);
-    if (clusterVersion < GROWTH_VERSION) {
-      const message = upgradeNeededText(
-        "`top tenants` of a hash keyspace",
-        clusterVersion,
-        GROWTH_VERSION,
-        versionHolds,
-      );
-      throw new CliError({ message });
-    }
   }
   const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
   const request = { keyspace: keyspace.name, limit, tenantSeparator, tenantFields };

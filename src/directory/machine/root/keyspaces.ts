@@ -31,7 +31,7 @@ import {
   inReleasedForm,
   RELEASED_CREATIONS,
   RELEASED_UPDATES,
-} from "./released-keyspaces.ts";
+} from "../past/keyspace-forms.ts";
 import { emptiestShard, homeShard, rememberShard } from "./shards.ts";
 import { replicaCount, type RootFeature, type RootState } from "./state.ts";
 import { KEYSPACE_TABLES } from "./stored-keyspaces.ts";
@@ -118,7 +118,6 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           }),
         },
       ],
-      // The cluster version, and so the form, can change between two attempts of one request.
       asRequested: (command) => inReleasedForm({ ...command, avoided: undefined }),
       apply: createKeyspace,
     },

@@ -4,11 +4,7 @@
  */
 
 import type { Incarnation } from "../../../common/base/brands.ts";
-import {
-  HEARTBEAT_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -56,6 +52,7 @@ import {
   nodeRecordCodec,
   type ProcessStart,
 } from "./types.ts";
+import { hadNoRegistryLimits, pastNodesMax } from "../past/rules.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {
@@ -210,9 +207,8 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   if (holder !== undefined) return holder;
   const rival = keyRules && startingRival(state, nodeId, keyRules);
   if (rival !== undefined) return rival;
-  // Servers of version 1 apply it regardless. Until they are gone, only the proposer checks.
-  const isLimited = state.version >= PLACEMENT_VERSION;
-  if (isLimited && !fitsRegistry(state, command)) return refuse("registryFull", nodeId);
+  const fits = hadNoRegistryLimits(state) || fitsRegistry(state, command);
+  if (!fits) return refuse("registryFull", nodeId);
   const incarnation = state.revision as number as Incarnation;
   const predecessor = known?.incarnation ?? (0 as Incarnation);
   const isProven = isSameData && provesEnd(known.start, command.start);
@@ -293,14 +289,12 @@ export function registryBytesOf(state: RootState, nodeId: string): number {
   return storedBytes(state, nodeId) + overrideBytes(overridesOf(state).get(nodeId));
 }
 
-/** Every replica must refuse the same registrations, so the limit follows the cluster version. */
-export function nodesMax({ version }: Pick<RootState, "version">): number {
-  return version >= HEARTBEAT_VERSION ? 25_000 : 10_000;
-}
+export const NODES_MAX = 25_000;
 
 /** A known node can always restart with what it had, even in a registry that is over its limits. */
-export function fitsRegistry(state: RootState, command: RegisterNode): boolean {
-  if (!state.nodes.has(command.nodeId) && state.nodes.size >= nodesMax(state)) return false;
+function fitsRegistry(state: RootState, command: RegisterNode): boolean {
+  const nodesMax = pastNodesMax(state) ?? NODES_MAX;
+  if (!state.nodes.has(command.nodeId) && state.nodes.size >= nodesMax) return false;
   const growth = registrationBytes(command) - storedBytes(state, command.nodeId);
   return growth <= 0 || state.registryBytes + growth <= REGISTRY_BYTES_MAX;
 }

@@ -9,6 +9,7 @@ import { brandedUint, struct, text } from "../../../common/base/codec.ts";
 import { mapTable, table } from "../common/snapshot/table.ts";
 import { refuse, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
+import { hadNoHomeShards } from "../past/rules.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {
@@ -72,7 +73,7 @@ export function homeShard(state: RootState, name: string, first: GroupId): Group
 /** Also call it at a deletion, for keyspaces that were created before cluster version 3. */
 export function rememberShard(state: RootState, name: string, group: GroupId): void {
   const hasSeveral = state.usesAllShards || (state.cluster?.shardGroups.length ?? 0) > 1;
-  const hasChoice = state.version >= MOVES_VERSION && hasSeveral;
+  const hasChoice = hasSeveral && !hadNoHomeShards(state);
   if (hasChoice && state.homeShards.size < HOME_SHARDS_MAX) state.homeShards.set(name, group);
 }
 

@@ -6,7 +6,7 @@
 import { defined } from "../../../common/base/assert.ts";
 import type { GroupId, Revision, ServerId } from "../../../common/base/brands.ts";
 import { bytesEqual } from "../../../common/base/bytes.ts";
-import { COPIES_VERSION, MOVES_VERSION as version } from "../../../common/base/cluster-version.ts";
+import { MOVES_VERSION as version } from "../../../common/base/cluster-version.ts";
 import {
   brandedUint,
   byteString,
@@ -23,6 +23,7 @@ import { refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import { type AbandonedSplit, type ShardSplit, SPLIT_PHASES } from "./types.ts";
 import { inheritPlacement } from "./shard-placement.ts";
+import { hadFirstGroupIds } from "../past/rules.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {
@@ -71,8 +72,7 @@ export const GROUPS_PER_GENERATION = 1_000;
  */
 const SPLITS_PER_GENERATION_MAX = 9_000;
 
-/** Before cluster version 4 this was the limit in every generation, and old logs replay with it. */
-const OLD_GROUP_ID_MAX = 9_999;
+const FIRST_GENERATION_GROUP_MAX = 9_999;
 
 const DONE: RootResult = { kind: "done" };
 const child = brandedUint<GroupId>();
@@ -130,8 +130,9 @@ export const SPLITS: RootFeature<"splits"> = {
   tables: [splitsTable],
 };
 
-function groupIdMax({ generation, version: clusterVersion }: RootState): number {
-  if (clusterVersion < COPIES_VERSION || generation === 0) return OLD_GROUP_ID_MAX;
+function groupIdMax(state: RootState): number {
+  const { generation } = state;
+  if (generation === 0 || hadFirstGroupIds(state)) return FIRST_GENERATION_GROUP_MAX;
   return generation * GROUPS_PER_GENERATION + SPLITS_PER_GENERATION_MAX;
 }
 

@@ -1,14 +1,13 @@
 /**
  * The keyspaces in a snapshot of the root. From cluster version 7 each is one record. Before that,
- * its optional fields are spread over the tables of released-keyspaces.ts.
+ * its optional fields are spread over the tables of past/keyspace-forms.ts.
  */
 
-import type { Revision } from "../../../common/base/brands.ts";
 import { KEYSPACE_FIELDS_VERSION } from "../../../common/base/cluster-version.ts";
-import { brandedUint, struct } from "../../../common/base/codec.ts";
-import { lastOf, type Table, table } from "../common/snapshot/table.ts";
+import { struct } from "../../../common/base/codec.ts";
+import { type Table, table } from "../common/snapshot/table.ts";
 import { keyspaceFieldsCodec } from "./keyspace-fields.ts";
-import { RELEASED_TABLES, releasedKeyspaces } from "./released-keyspaces.ts";
+import { headsTable, RELEASED_TABLES } from "../past/keyspace-forms.ts";
 import type { RootState } from "./state.ts";
 import {
   type KeyspaceFields,
@@ -38,38 +37,9 @@ const recordsTable = table<RootState, { kind: "record"; head: KeyspaceHead; rest
   },
 );
 
-type StoredHead =
-  | { readonly kind: "keyspace"; readonly keyspace: KeyspaceHead }
-  /** Follows a keyspace whose lease terms were changed. */
-  | { readonly kind: "update"; readonly revision: Revision };
-
-const headsTable = table<RootState, StoredHead>({
-  position: 3,
-  records: {
-    keyspace: {
-      tag: 2,
-      after: ["start", "keyspace", "update"],
-      fields: struct({ keyspace: keyspaceHeadCodec }),
-    },
-    update: { tag: 8, after: ["keyspace"], fields: struct({ revision: brandedUint<Revision>() }) },
-  },
-  cut: (state) =>
-    releasedKeyspaces(state).flatMap((keyspace): StoredHead[] => {
-      const revision = keyspace.updatedRevision;
-      const stored = { kind: "keyspace", keyspace } as const;
-      return revision === undefined ? [stored] : [stored, { kind: "update", revision }];
-    }),
-  load: (state) => ({
-    take: (stored) =>
-      stored.kind === "keyspace"
-        ? loadKeyspace(state, stored.keyspace)
-        : putLoaded(state, { ...lastOf(state.keyspaces), updatedRevision: stored.revision }),
-  }),
-});
-
 export const KEYSPACE_TABLES: readonly Table<RootState>[] = [
   recordsTable,
-  headsTable,
+  headsTable({ add: loadKeyspace, put: putLoaded }),
   ...RELEASED_TABLES,
 ];
 

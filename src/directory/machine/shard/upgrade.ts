@@ -11,7 +11,8 @@ import {
 import { list, struct, uint } from "../../../common/base/codec.ts";
 import { type Table, table } from "../common/snapshot/table.ts";
 import type { EntryScope, ShardState } from "./state.ts";
-import { keyspaceTermsCodec, revisionCodec, UNKNOWN_HOLDER } from "./types.ts";
+import { keyspaceTermsCodec, revisionCodec } from "./types.ts";
+import { markErasedHolders } from "../past/rules.ts";
 
 type SecondVersionField =
   | "upgradedRevision"
@@ -65,12 +66,5 @@ export function raiseVersion(state: ShardState, scope: EntryScope, version: numb
   state.version = version;
   if (state.upgradedRevision !== 0) return;
   state.upgradedRevision = scope.revision;
-  // In version 1 a grant or a merge erased the node that an import had named, accepted or not.
-  for (const { importedBy, ranges, terms } of state.keyspaces.values()) {
-    if (importedBy === undefined || terms.dataKind !== "local") continue;
-    ranges.rows.rewrite(ranges.toRows(), ({ acceptedEpoch, intendedNodeId }) => {
-      const hasLostName = acceptedEpoch === 0 && intendedNodeId === undefined;
-      return hasLostName ? { holder: UNKNOWN_HOLDER } : {};
-    });
-  }
+  markErasedHolders(state);
 }

@@ -40,7 +40,7 @@ export class PeerLocation {
     return hasMoved;
   }
 
-  /** The peer was heard. One of a release before 0.5.0 announces no address. */
+  /** The peer was heard. It may have announced an address. */
   found(announced: string | undefined): void {
     this.#announced = announced;
     this.#misses = 0;

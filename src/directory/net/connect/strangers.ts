@@ -33,7 +33,7 @@ export function noteIfDisplaced({ from, servers, to }: Hello, standing: Standing
   if (isExpectedHere(own, standing)) standing.onDisplaced?.(from);
 }
 
-/** Judges a call beside the stream. Releases before 0.5.0 do not name their store there. */
+/** Judges a call beside the stream. */
 export function refusalOfCaller(
   ids: PeerIds,
   standing: Standing,

@@ -2,7 +2,7 @@
  * The calling side of forwarded commands. Each peer has a channel for them beside its stream, so
  * that a large command never stands before a heartbeat; it is opened by the first call. Commands
  * travel on a stream (forward-stream.ts), and probes on a second one, where no command delays them.
- * Reads, and whatever an older server does not take on a stream, are unary calls.
+ * Reads, and calls to a peer that has not said Hello, are unary calls.
  *
  * What matters is when a command may have had an effect. A call is made only on a channel that is
  * ready: until then the outcome is `notApplied` for certain. From then on every failure is
@@ -21,22 +21,24 @@ import { FORWARDED_ANSWERS, FORWARDED_COMMANDS } from "../wire/forward-many.ts";
 import { forwardToProto, protoToForwardAnswer } from "../wire/peer-forward.ts";
 import { localIds } from "../connect/handshake.ts";
 import { peerCredentials } from "../connect/peer-identity.ts";
-import type { NetworkContext, Offer } from "../stream/peer-link.ts";
+import type { NetworkContext } from "../stream/peer-link.ts";
 import { openPeerChannel, PEER_SERVICE, type PeerChannel } from "../peer-channel.ts";
 import { channelOptions } from "../tuning.ts";
 import { ForwardStream } from "./forward-stream.ts";
+
+type StreamKind = "commands" | "probes";
 
 interface ForwardChannel extends PeerChannel {
   readonly address: string;
   /** Since when it has been connecting; undefined while it is ready. */
   connectingSinceMs: number | undefined;
-  readonly streams: Map<Offer, ForwardStream>;
+  readonly streams: Map<StreamKind, ForwardStream>;
 }
 
 export class GrpcForwarder implements Forwarder {
   readonly #context: NetworkContext;
   readonly #addressOf: (peer: ServerId) => string | undefined;
-  readonly #offers: (peer: ServerId, what: Offer) => boolean;
+  readonly #isReachable: (peer: ServerId) => boolean;
   readonly #channels = new Map<ServerId, ForwardChannel>();
   /** Channels that take no new calls. */
   readonly #retired = new Map<ServerId, ForwardChannel>();
@@ -47,9 +49,9 @@ export class GrpcForwarder implements Forwarder {
   constructor(
     context: NetworkContext,
     addressOf: (peer: ServerId) => string | undefined,
-    offers: (peer: ServerId, what: Offer) => boolean,
+    isReachable: (peer: ServerId) => boolean,
   ) {
-    this.#offers = offers;
+    this.#isReachable = isReachable;
     this.#context = context;
     this.#addressOf = addressOf;
   }
@@ -66,9 +68,9 @@ export class GrpcForwarder implements Forwarder {
   }
 
   /** undefined: it is a unary call. */
-  #streamKind(to: ServerId, { isProbe, method }: ForwardCall): Offer | undefined {
-    const kind = method === undefined ? "takesForwardMany" : isProbe && "takesProbes";
-    return kind && this.#offers(to, kind) ? kind : undefined;
+  #streamKind(to: ServerId, { isProbe, method }: ForwardCall): StreamKind | undefined {
+    const kind = method === undefined ? "commands" : isProbe && "probes";
+    return kind && this.#isReachable(to) ? kind : undefined;
   }
 
   async #connectAndForward(to: ServerId, call: ForwardCall): Promise<ForwardAnswer> {
@@ -137,7 +139,7 @@ export class GrpcForwarder implements Forwarder {
     if (address === undefined) return undefined;
     const credentials = peerCredentials(this.#context.trust, peer, address);
     const opened = openPeerChannel(address, channelOptions(this.#context.tuning), credentials);
-    const streams = new Map<Offer, ForwardStream>();
+    const streams = new Map<StreamKind, ForwardStream>();
     const channel: ForwardChannel = { ...opened, address, connectingSinceMs: undefined, streams };
     this.#channels.set(peer, channel);
     return channel;

@@ -38,8 +38,6 @@ export interface NetworkContext {
   readonly randomFraction: () => number;
 }
 
-export type Offer = keyof Pick<Hello, "takesForwardMany" | "takesProbes">;
-
 export interface PeerStats {
   readonly peer: ServerId;
   readonly isReachable: boolean;
@@ -86,11 +84,6 @@ export class PeerLink {
     return this.isReachable ? this.#accepted?.peerAddress : undefined;
   }
 
-  /** Whether the peer's present process has said so. False while there is no stream. */
-  offers(what: Offer): boolean {
-    return this.isReachable && this.#accepted?.[what] === true;
-  }
-
   get stats(): PeerStats {
     return {
       peer: this.peer,
@@ -134,6 +127,7 @@ export class PeerLink {
     const { storeUuid, isJoined } = standing;
     const known = { servers: standing.servers(), acknowledged: this.#seen.all };
     const ids = localIds(this.#context, this.peer);
+    // Servers of 0.6.0 forward on streams only to a peer that offers them.
     const offers = { takesForwardMany: true, takesProbes: true } as const;
     return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known, ...offers };
   }

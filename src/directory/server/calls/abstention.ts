@@ -38,11 +38,17 @@ export function refuseWhileInactive(next: Run, { method }: NamedRow, { abstentio
   };
 }
 
-export function endWhileInactive(next: AnyStream, { abstention }: Member): AnyStream {
+/** The stream ends as soon as `refuse` gives a reason. */
+export function endWhenRefused(next: AnyStream, refuse: () => Refusal | undefined): AnyStream {
   return (request, context) => ({
     [Symbol.asyncIterator]: () =>
-      new GatedFrames(() => next(request, context)[Symbol.asyncIterator](), abstention),
+      new GatedFrames(() => next(request, context)[Symbol.asyncIterator](), refuse),
   });
+}
+
+export function refuseIfInactive({ abstention }: Member): Refusal | undefined {
+  const abstains = abstention();
+  return abstains && refuseAbstaining(abstains);
 }
 
 /** A server without groups is never active, so only a call for its status gets through. */
@@ -51,7 +57,7 @@ export function inactiveServices(status: () => ClusterStatus, member: Member): A
   return byMethod((named) =>
     named.row.kind === "unary"
       ? refuseWhileInactive(next, named, member)
-      : endWhileInactive(next, member),
+      : endWhenRefused(next, () => refuseIfInactive(member)),
   );
 }
 
@@ -67,27 +73,27 @@ type Frame = Result<unknown, Refusal>;
 /** Not a generator: closing one that waits for its next frame would wait for that frame. */
 class GatedFrames implements AsyncIterator<Frame> {
   readonly #open: () => AsyncIterator<Frame>;
-  readonly #abstention: () => Abstention | undefined;
+  readonly #refuse: () => Refusal | undefined;
   #inner: AsyncIterator<Frame> | undefined;
   #hasEnded = false;
 
-  constructor(open: () => AsyncIterator<Frame>, abstention: () => Abstention | undefined) {
+  constructor(open: () => AsyncIterator<Frame>, refuse: () => Refusal | undefined) {
     this.#open = open;
-    this.#abstention = abstention;
+    this.#refuse = refuse;
   }
 
   async next(): Promise<IteratorResult<Frame>> {
     if (this.#hasEnded) return { done: true, value: undefined };
-    if (this.#abstention() === undefined) {
+    if (this.#refuse() === undefined) {
       this.#inner ??= this.#open();
       const frame = await this.#inner.next();
-      if (frame.done === true || this.#abstention() === undefined) return frame;
+      if (frame.done === true || this.#refuse() === undefined) return frame;
     }
-    const abstains = this.#abstention();
+    const refused = this.#refuse();
     this.#hasEnded = true;
     await this.#inner?.return?.();
     // It may have been admitted at this very moment: the caller comes back, as after any refusal.
-    return { done: false, value: failed(refuseAbstaining(abstains ?? ADMITTED_NOW)) };
+    return { done: false, value: failed(refused ?? refuseAbstaining(ADMITTED_NOW)) };
   }
 
   async return(): Promise<IteratorResult<Frame>> {

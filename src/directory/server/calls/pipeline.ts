@@ -5,15 +5,17 @@
  */
 
 import { type ApiServices, methodOf } from "../../../common/wire/api-services.ts";
+import type { Refusal } from "../../../common/wire/api.ts";
 import { byMethod } from "../../../common/wire/methods.ts";
-import { endWhileInactive, refuseWhileInactive } from "./abstention.ts";
+import { endWhenRefused, refuseIfInactive, refuseWhileInactive } from "./abstention.ts";
 import type { CallHost, Pipelines, Run, Stage } from "./call-host.ts";
 import { meter } from "./metering.ts";
 import { followSplit } from "./moved-ranges.ts";
 import { askLeader, relayToHolder, requireReplica } from "./routing.ts";
-import { awaitVersion } from "./versions.ts";
+import { awaitVersion, refuseUnserved } from "./versions.ts";
+import { isServed } from "../groups/cluster-groups.ts";
 
-/** A call from a client passes all three lists. A stream passes only `refuseWhileInactive`. */
+/** A call from a client passes all three lists. A stream passes only `refuseStream`. */
 const FROM_CLIENT: readonly Stage[] = [meter, refuseWhileInactive];
 /** A call that a handler makes for a part of its answer enters here. */
 const FROM_HANDLER: readonly Stage[] = [relayToHolder];
@@ -28,11 +30,16 @@ export function composePipelines(
   const handled = byMethod<ApiServices>(({ method }) =>
     (handlers[method] as (server: CallHost) => unknown).bind(undefined, host),
   );
+  // A new cluster has its version before its record, so a stream may wait for both.
+  const refuseStream = (): Refusal | undefined =>
+    refuseIfInactive(host) ??
+    (isServed(host) || !host.rootState.cluster ? undefined : refuseUnserved(host));
   const behind = (stages: readonly Stage[], inner: ApiServices): ApiServices =>
     byMethod((named) => {
       const { row } = named;
       const last = methodOf(inner, named);
-      if (row.kind !== "unary") return stages === FROM_CLIENT ? endWhileInactive(last, host) : last;
+      if (row.kind !== "unary")
+        return stages === FROM_CLIENT ? endWhenRefused(last, refuseStream) : last;
       return stages.reduceRight<Run>((next, stage) => stage(next, { ...named, row }, host), last);
     });
   const fromPeer = behind(FROM_PEER, handled);

@@ -1,13 +1,14 @@
 /**
- * The cluster version (law 37): asking servers which they support, and rejecting new features
- * until the cluster has their version. A server with `maxClusterVersion` answers as if it supported
+ * The cluster version (law 37): asking servers which they support, and rejecting calls until
+ * the cluster has the version that they need. A server with `maxClusterVersion` answers as if it supported
  * no more, so a leader of any release keeps to it (decision 0035).
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";
 import {
+  REACH_SERVED_VERSION,
+  SERVED_VERSION,
   FIRST_VERSION,
-  PLACEMENT_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
   type VersionHold,
@@ -37,7 +38,6 @@ const HOLD = peerMethod({
   name: "MaxClusterVersion",
   ...PLAIN_QUESTION,
   codecs: binaryCodecs(struct({}), uint),
-  ifUnknown: NO_HOLD,
   whileInactive: true,
   serve: ({ self, versionHolds }: ClusterGroups) => ok(versionHolds.get(self) ?? NO_HOLD),
 });
@@ -74,38 +74,71 @@ export function knownHolds({ versionHolds }: ClusterGroups): VersionHold[] {
     .map(([serverId, maxClusterVersion]) => ({ serverId, maxClusterVersion }));
 }
 
+/** What an operator needs to bring a cluster to the version from which it serves. */
+const ALWAYS_ANSWERED: ReadonlySet<string> = new Set([
+  "getStatus",
+  "getVerdict",
+  "changeMembers",
+  "putServer",
+  "removeServer",
+  "transferLeader",
+  "recover",
+]);
+
 /** Lets a call pass once the cluster has the version that its request needs. */
-export const awaitVersion: Stage = (next, { row: { needs } }, host) => {
-  if (needs === undefined) return next;
+export const awaitVersion: Stage = (next, { method, row: { needs } }, host) => {
+  if (ALWAYS_ANSWERED.has(method)) return next;
   return (request, context) => {
-    const need = needs(request as object);
-    if (need === undefined || host.rootState.version >= need[0]) return next(request, context);
-    return requireVersion(host, need[1], context, need[0]).then((tooOld) =>
-      tooOld === undefined ? next(request, context) : failed(tooOld),
-    );
+    const need = needs?.(request as object);
+    if (host.rootState.version >= (need?.[0] ?? SERVED_VERSION)) return next(request, context);
+    const refused = need
+      ? requireVersion(host, need[1], context, need[0])
+      : requireServed(host, context);
+    return refused.then((why) => (why === undefined ? next(request, context) : failed(why)));
   };
 };
 
-/** undefined: the cluster has the feature. A new cluster is given a moment to get there. */
-export async function requireVersion(
+/** undefined: the cluster serves nodes and clients. */
+export function requireServed(
+  groups: ClusterGroups,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  return reach(groups, SERVED_VERSION, context, () => refuseUnserved(groups));
+}
+
+/** It is transient, so that nodes and clients wait for the operator. */
+export function refuseUnserved({ rootState: { version } }: ClusterGroups): Refusal {
+  const cause = `the cluster is at version ${version}, and serves only from ${SERVED_VERSION} on`;
+  const metadata = { cause: "clusterVersion", cluster_version: String(version) };
+  return refusal("TRANSIENT", `${cause}; ${REACH_SERVED_VERSION}`, { metadata, retryAfterMs: 500 });
+}
+
+/** undefined: the cluster has the feature. */
+export function requireVersion(
   groups: ClusterGroups,
   feature: string,
   context: CallContext,
-  needed: number = PLACEMENT_VERSION,
+  needed: number,
 ): Promise<Refusal | undefined> {
-  const has = (): true | undefined => groups.rootState.version >= needed || undefined;
+  return reach(groups, needed, context, () => {
+    const { version } = groups.rootState;
+    const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };
+    const message = upgradeNeededText(feature, version, needed, knownHolds(groups));
+    return refusal("DENIED", message, { metadata });
+  });
+}
+
+/** A cluster that is about to raise its version is given a moment to get there. */
+async function reach(
+  groups: ClusterGroups,
+  version: number,
+  context: CallContext,
+  refuse: () => Refusal,
+): Promise<Refusal | undefined> {
+  const has = (): true | undefined => groups.rootState.version >= version || undefined;
   if (has()) return undefined;
   const timeoutMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
   if (await waitUntil(groups, { timeoutMs }, has)) return undefined;
   const unread = await readBarrier(groups.root, context);
-  if (unread !== undefined) return unread;
-  if (has()) return undefined;
-  return refuseTooOld(groups, feature, needed);
-}
-
-export function refuseTooOld(groups: ClusterGroups, feature: string, needed: number): Refusal {
-  const { version } = groups.rootState;
-  const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };
-  const message = upgradeNeededText(feature, version, needed, knownHolds(groups));
-  return refusal("DENIED", message, { metadata });
+  return unread ?? (has() ? undefined : refuse());
 }

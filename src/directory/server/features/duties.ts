@@ -6,7 +6,7 @@ import type { ServerId } from "../../../common/base/brands.ts";
 import type { ClusterRecord } from "../../machine/root/types.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import type { ClusterServers } from "../groups/cluster-servers.ts";
-import type { Duty } from "../groups/duty-runner.ts";
+import { type Duty, onceServed } from "../groups/duty-runner.ts";
 import { lastCall } from "./backups/accepted-losses.ts";
 import {
   addressReporter,
@@ -39,25 +39,29 @@ export interface DutyOptions {
 export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[] {
   const { config } = options;
   const expireAfterMs = config.nodes?.expireAfterMs;
-  return [
-    clusterFounder(groups, options.cluster, options.rememberedStoreOf),
+  const served = [
     keyspaceCreator(groups),
     keyspaceUpdater(groups),
     keyspaceDeleter(groups),
     minimumRaiser(groups),
-    versionRaiser(groups),
     lineageFounder(groups),
     witnessRelay(groups),
     lastCall(groups),
-    holdPoll(groups),
     expireAfterMs === undefined ? nodeForgetting(groups) : nodeExpiry(groups, expireAfterMs),
-    splitter(groups),
     splitStarter(groups, config.splitAboveRanges ?? 0),
     shardPlacer(groups, config.shardReplicas ?? 0),
+    groups.backups.marker,
+  ];
+  return [
+    clusterFounder(groups, options.cluster, options.rememberedStoreOf),
+    versionRaiser(groups),
+    ...served.map((duty) => onceServed(groups, duty)),
+    holdPoll(groups),
+    // A split or a move that is under way ends at any version, or no server could be removed.
+    splitter(groups),
     shardMover(groups),
     shardsSettingCheck(groups, config.shards),
     holderPoll(groups),
-    groups.backups.marker,
     addressReporter(groups, options.servers),
     listChecker(groups),
     readProbe(groups),

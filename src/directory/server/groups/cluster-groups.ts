@@ -32,6 +32,7 @@ import type { HeldShard, ShardHolders } from "./holders.ts";
 import type { OwnDelay } from "../peers/pace/own-delay.ts";
 import type { ShardMapSource } from "./shard-map.ts";
 import { serversOf } from "../../replica/host.ts";
+import { SERVED_VERSION } from "../../../common/base/cluster-version.ts";
 
 export type RootAccess = GroupAccess<RootRequest, RootAnswer, RootEvent>;
 export type ShardAccess = GroupAccess<ShardRequest, ShardAnswer, ShardEvent>;
@@ -217,4 +218,9 @@ export function addressesOf({ sessions }: ShardState, owner: Owner | undefined):
   const session = owner && sessions.get(owner.nodeId);
   const isPresent = session?.incarnation === owner?.incarnation;
   return (isPresent ? session?.addresses : undefined) ?? NO_ADDRESSES;
+}
+
+/** Whether nodes and clients are served, as far as this server has applied the root's log. */
+export function isServed({ rootState }: Pick<ClusterGroups, "rootState">): boolean {
+  return rootState.version >= SERVED_VERSION;
 }

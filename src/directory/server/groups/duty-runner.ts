@@ -8,7 +8,7 @@ import type { MachineRequest } from "../../machine/common/feature.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import type { Clock } from "../../replica/ports.ts";
 import type { GroupAccess, SubmitOutcome } from "../../replica/requests/group-access.ts";
-import type { ClusterGroups, ShardGroup } from "./cluster-groups.ts";
+import { type ClusterGroups, isServed, type ShardGroup } from "./cluster-groups.ts";
 
 /** The time that one step of a duty may take. A step that fails is tried again later. */
 export const STEP_TIMEOUT_MS = 2_000;
@@ -51,6 +51,11 @@ export function rootLeader<Subject>(
 
 export function shardLeader({ shards }: ClusterGroups): () => readonly ShardGroup[] {
   return () => [...shards.values()].filter(({ access }) => access.replica.core.isLeaderReady);
+}
+
+/** The duty rests until the cluster serves, because its commands may need that version. */
+export function onceServed(groups: ClusterGroups, duty: Duty): Duty {
+  return { ...duty, where: () => (isServed(groups) ? duty.where() : []) };
 }
 
 /** Reads the root once for each of its revisions, so that a duty does not do so at every tick. */

@@ -241,7 +241,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
   const counts = new OwnershipCounts(machine.revision);
   const access = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
-    packer: shardPacker(() => shared.rootMachine.state.version),
+    packer: shardPacker(),
     elsewhere: () =>
       isElsewhere(groups, group) ? { leader: groups.holders.leaderOf(group) } : undefined,
     onApplied: ({ revision, events, addressedNodeId, answer, summonedNodeIds }) => {

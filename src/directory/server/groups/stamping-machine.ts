@@ -1,12 +1,12 @@
 /**
  * A shard machine that stamps each request with the wall clock as this server encodes it for the
- * log. Servers below cluster version 3 cannot read a stamp, so there is none before (law 37).
- * From version 4 the stamp also tells the shard the version.
+ * log. The stamp also tells the shard the cluster version. A cluster that is not served yet gets
+ * the form without a stamp, which every version has (law 37).
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { COPIES_VERSION, MOVES_VERSION } from "../../../common/base/cluster-version.ts";
+import { SERVED_VERSION } from "../../../common/base/cluster-version.ts";
 import type { RootMachine } from "../../machine/root/machine.ts";
 import type { ShardRequest } from "../../machine/shard/commands.ts";
 import { ShardMachine } from "../../machine/shard/machine.ts";
@@ -22,10 +22,9 @@ export class StampingMachine extends ShardMachine {
   }
 
   override encodeRequest({ requestId, command, actor, reason }: ShardRequest): Bytes {
-    const mayStamp = this.#root.state.version >= MOVES_VERSION;
-    const wallMs = mayStamp ? Math.max(1, Math.floor(this.#wallNowMs())) : undefined;
-    const { state } = this.#root;
-    const version = state.version >= COPIES_VERSION ? state.version : undefined;
+    const { version } = this.#root.state;
+    if (version < SERVED_VERSION) return super.encodeRequest({ requestId, command });
+    const wallMs = Math.max(1, Math.floor(this.#wallNowMs()));
     return super.encodeRequest({ requestId, command, wallMs, version, actor, reason });
   }
 }

@@ -5,7 +5,6 @@
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";
-import { IDLE_GROUPS_VERSION } from "../../../common/base/cluster-version.ts";
 import { smallest } from "../../../common/base/collections/extremes.ts";
 import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { BASE_DURATION_MS } from "../../machine/shard/state.ts";
@@ -66,7 +65,6 @@ export function startMeasured(
       queuedMs,
     });
     const measured = holdsTime ? { ...usual, holdsTime } : usual;
-    if (groups.rootState.version < IDLE_GROUPS_VERSION) return host.tick(measured);
     const sleepTicks = pace.allowSleep(takesPart && host.isIdle ? ticksPerSleep(config.raft) : 1);
     host.tick(measured, { sleepTicks });
   };

@@ -289,6 +289,8 @@ class ServerProcess implements RunningServer {
       facts: this.#facts,
       drain: this.#drain.signal,
       clock: systemClock,
+      others: () => this.#servers.others,
+      fail: (error) => this.#fail(error),
       syncHistogram,
       refusedCalls: () => this.#grpc?.load().refusedCalls ?? 0,
       backups: () => this.#schedule?.metrics(),

@@ -24,7 +24,7 @@ import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
 import { dispatch, NOT_LEADER } from "../peers/dispatcher.ts";
 import { shardGroups } from "./data-store.ts";
 import { dutiesOf } from "../features/duties.ts";
-import { DutyRunner } from "../groups/duty-runner.ts";
+import { DutyRunner, onceServed } from "../groups/duty-runner.ts";
 import { forwardedHandler } from "../features/leases/forwarded.ts";
 import type { GroupsOptions, ServerGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
@@ -139,7 +139,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const pipelines = composePipelines(serving, HANDLERS);
   runner.add(
     ...dutiesOf(serving, { ...options, servers, cluster: clusterRecord(config, servers) }),
-    ...placement.duties,
+    ...placement.duties.map((duty) => onceServed(groups, duty)),
     ...leaderSpreader(measured, options, servers, pace).duties,
     slowLeaderDuty(groups, pace),
   );

@@ -26,6 +26,7 @@ import type { Participation } from "./participation.ts";
 import type { ServerCore } from "./server-core.ts";
 import { abstainingStatus, clusterStatus } from "../features/cluster/status.ts";
 import type { ClusterFacts } from "../features/serving.ts";
+import { OldClusterGuard, type OldClusterPorts } from "./old-cluster.ts";
 
 export interface Serving {
   readonly services: ApiServices;
@@ -46,8 +47,10 @@ export interface Serving {
 
 export function servingGroups(
   core: ServerCore,
-  options: Omit<AdminPortOptions, "core" | "status">,
+  options: Omit<AdminPortOptions, "core" | "status"> & Pick<OldClusterPorts, "others" | "fail">,
 ): Serving {
+  const deliver: OldClusterPorts["deliver"] = (from, one) => core.host.onEnvelope(from, one);
+  const guard = new OldClusterGuard({ ...options, groups: core.groups, deliver });
   const status = (): ClusterStatus => clusterStatus(core.groups, core.clusterFacts);
   return {
     services: core.services,
@@ -61,10 +64,15 @@ export function servingGroups(
       }
       return longestMs;
     },
-    onEnvelope: (from, envelope) => core.host.onEnvelope(from, envelope),
-    onPeerUnreachable: (peer) => core.host.onPeerUnreachable(peer),
+    onEnvelope: (from, envelope) => guard.onEnvelope(from, envelope),
+    onPeerUnreachable: (peer) => {
+      guard.onPeerUnreachable(peer);
+      core.host.onPeerUnreachable(peer);
+    },
     onForward: (call) => core.onForward(call),
-    tick: (plannedMs) => core.tick(plannedMs),
+    tick: (plannedMs) => {
+      if (guard.mayTakePart()) core.tick(plannedMs);
+    },
     sleeper: core.host,
     handOver: () => handOverAll(core.groups, core.pace),
     stop: () => core.host.stop(),

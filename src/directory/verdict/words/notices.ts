@@ -17,7 +17,6 @@ export type Notice =
   | "nodeIdle"
   | "keyspaceIdle"
   | "serverListDiffers"
-  | "shardUnchecked"
   | "serverNotDialled";
 
 export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
@@ -76,11 +75,6 @@ export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
     "notice",
     "cluster.servers differs from the membership",
     "see `cadastre cluster members`",
-  ],
-  shardUnchecked: ({ subject }) => [
-    "notice",
-    `shard ${subject} is not checked`,
-    "finish the upgrade, or ask a server that holds the shard",
   ],
   serverNotDialled: ({ subject }) => [
     "notice",

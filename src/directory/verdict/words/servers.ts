@@ -3,6 +3,7 @@
  */
 
 import { groupName, type Words } from "./phrases.ts";
+import { REACH_SERVED_VERSION, SERVED_VERSION } from "../../../common/base/cluster-version.ts";
 
 export type ServerProblem =
   | "diskHung"
@@ -15,6 +16,7 @@ export type ServerProblem =
   | "clusterSlow"
   | "noQuorum"
   | "noLeader"
+  | "clusterTooOld"
   | "shardSilent"
   | "serverBehind";
 
@@ -68,6 +70,11 @@ export const SERVER_WORDS: Readonly<Record<ServerProblem, Words>> = {
     "critical",
     `${groupName(subject)} has no leader`,
     "if this lasts, check that the servers reach each other's peer ports",
+  ],
+  clusterTooOld: () => [
+    "critical",
+    `the cluster is below version ${SERVED_VERSION}, and serves nobody`,
+    REACH_SERVED_VERSION,
   ],
   shardSilent: ({ subject }) => [
     "critical",

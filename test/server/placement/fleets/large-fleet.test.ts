@@ -1,7 +1,6 @@
 // What keeps a large fleet from overloading its cluster (decision 0113), on virtual time.
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { GROWTH_VERSION } from "../../../../src/common/base/cluster-version.ts";
 import { AGENDA_TUNING } from "../../../../src/directory/balancer/view/agenda/agenda.ts";
 import { localError } from "../../../../src/library/client/errors.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
@@ -162,11 +161,7 @@ test.each([
   { afterMs: 1_500, restarts: 0 },
 ])("a view that is too old waits for a late server's next frame: %j", async (given) => {
   // The refusal is made up, so a watch with sparse progress would see no reason for a frame.
-  const placed = await VirtualNodes.with(
-    ["a"],
-    { leaseMs: 10_000 },
-    { versionOf: () => GROWTH_VERSION },
-  );
+  const placed = await VirtualNodes.with(["a"], { leaseMs: 60_000 });
   await placed.pass(10_000);
   const watches = vi.spyOn(placed.client, "watch");
   refuseOneRenewal(placed, "VIEW_TOO_OLD", given.afterMs);

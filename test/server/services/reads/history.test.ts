@@ -201,28 +201,6 @@ test("a restore keeps the backup's history, and does not guess what happened aft
   expect((await scene.story()).slice(0, 3)).toEqual([...START, "restored"]);
 });
 
-test("nothing is stamped beside an older server, and the history begins with the upgrade", async () => {
-  let oldest = 2;
-  const scene = await Scene.start({ versionOf: (id) => (id === 3 ? oldest : 3) });
-  const { cluster, nowMs } = scene;
-  const third = there(cluster.ids[2]);
-  expect(cluster.core(third).groups.shards.get(SHARD)?.state).toMatchObject({
-    version: 2,
-    ledger: undefined,
-  });
-  expect(await scene.ownerAt({ timeMs: nowMs })).toBe("DENIED");
-  oldest = 3;
-  cluster.crash(third);
-  cluster.restart(third);
-  await scene.pass(8_000);
-  await scene.give("x", "b");
-  expect(await scene.story()).toEqual(["released", "granted b"]);
-  const revision = there((await scene.history()).compactedRevision);
-  expect(await scene.ownerAt({ revision })).toBe("a");
-  expect(await scene.ownerAt({ revision: revision - 1 })).toBe("COMPACTED");
-  expect(await scene.ownerAt({ timeMs: nowMs })).toBe("COMPACTED");
-});
-
 test("bad questions are rejected by name, and a range is not shown under another keyspace", async () => {
   const scene = await Scene.start();
   const { rangeId } = await scene.range("x");

@@ -35,7 +35,6 @@ export interface Report {
   readonly nodeRequests: number;
   readonly maxRequestsPerSecond: number;
   readonly ranges: readonly Listed[];
-  /** Release 0.2.0 does not send this. */
   readonly rests?: readonly Rest[] | undefined;
   readonly measuresBytes?: boolean | undefined;
   /** A server has made the report for a node on Heartbeat. */

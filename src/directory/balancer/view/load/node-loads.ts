@@ -198,7 +198,7 @@ export class NodeLoads {
   }
 
   /**
-   * A node before 0.4.0 measures no bytes. Beside nodes that do, it would look idle and be given
+   * Some nodes measure no bytes. Beside nodes that do, it would look idle and be given
    * their ranges, so such a figure counts as noise.
    */
   noise(keyspaceId: number, nodes: readonly LoadedNode[]): Vector {

@@ -10,6 +10,7 @@ import { type OrderedMap, stringMap } from "../../../../common/base/collections/
 import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import type { RegisterNode } from "./register-node.ts";
 import { nodeProfile, type RootState } from "../state.ts";
+import { hadNoAddressClaims } from "../../past/rules.ts";
 
 /** A node holds its addresses for this long without a session, so that it can open its first. */
 const STARTING_MS = 5_000;
@@ -36,7 +37,7 @@ export const claimTimesTable: Table<RootState> = mapTable({
 });
 
 export function noteClaim(state: RootState, { addresses, nodeId }: RegisterNode): void {
-  const isKept = state.version >= GROWTH_VERSION && addresses.length > 0;
+  const isKept = addresses.length > 0 && !hadNoAddressClaims(state);
   if (isKept) claimTimesOf(state).set(nodeId, state.timeMs);
   else claimTimesOf(state).delete(nodeId);
 }

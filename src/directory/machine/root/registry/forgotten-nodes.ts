@@ -9,6 +9,7 @@ import { brandedUint, text } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import type { RootState } from "../state.ts";
+import { hadNoForgottenIds } from "../../past/rules.ts";
 
 /** The registry holds as many nodes, so it could not have kept more for a clean-up job either. */
 export const FORGOTTEN_NODES_MAX = 10_000;
@@ -30,7 +31,7 @@ export const forgottenNodesTable: Table<RootState> = mapTable({
 
 /** Beyond the limit, the ids that were forgotten first make room. */
 export function noteForgotten(state: RootState, nodeIds: readonly string[]): void {
-  if (state.version < NODE_NAMES_VERSION) return;
+  if (hadNoForgottenIds(state)) return;
   const forgotten = forgottenNodesOf(state);
   for (const nodeId of nodeIds) forgotten.set(nodeId, state.revision);
   const excess = forgotten.size - FORGOTTEN_NODES_MAX;

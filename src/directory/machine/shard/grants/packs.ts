@@ -78,11 +78,10 @@ export const PACKS: ShardFeature<"packs"> = {
   },
 };
 
-/** The leader's side. It packs nothing until every server can read a pack (law 37). */
-export function shardPacker(clusterVersion: () => number): Packer<ShardRequest, ShardAnswer> {
+/** The leader's side. */
+export function shardPacker(): Packer<ShardRequest, ShardAnswer> {
   return {
     begin() {
-      if (clusterVersion() < COPIES_VERSION) return () => false;
       const claims = new Claims();
       return (request) => isSmall(request) && claims.take(request);
     },

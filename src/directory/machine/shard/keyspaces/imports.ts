@@ -3,8 +3,6 @@
  * and an import that is not committed expires by log time.
  */
 
-import { defined } from "../../../../common/base/assert.ts";
-import type { Bytes } from "../../../../common/base/bytes.ts";
 import { GROWTH_VERSION, MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { byteString, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { IMPORT_BYTES_MAX, importedBytes } from "../../../../common/base/import-size.ts";
@@ -12,15 +10,20 @@ import { isAboveAll, lastOf, table } from "../../common/snapshot/table.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { grantIntended } from "../grants/pacing.ts";
 import { isClosed, isSuperseded, publishMap } from "../ranges/ranges.ts";
-import { type Assignment, assignmentCodec } from "../ranges/record-codec.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
-import { splitId } from "../ranges/store/row-keys.ts";
 import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
 import { HolderNumbers } from "./holder-numbers.ts";
 import { type DraftRow, type ImportRow, MapDraft, stagedStatus } from "./map-draft.ts";
 import { ColumnWriter, type RangeColumns, rangeColumnsCodec } from "./range-columns.ts";
 import { judgeReplacement } from "../split/seal.ts";
+import {
+  loadStagedRow,
+  pastStagedRows,
+  STAGED_ROW,
+  type StagedRow,
+} from "../../past/range-records.ts";
+import { pastStagedRowsMax } from "../../past/rules.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -75,18 +78,9 @@ export const STAGING_MS = 600_000;
 /** Maps that may be staged at a time. */
 const STAGINGS_MAX = 8;
 
-/** Rows of all of them, below cluster version 3. From then on their size is limited instead. */
-const STAGED_ROWS_MAX = 1_000_000;
-
 type StoredImport =
   | ({ readonly kind: "import" } & Readonly<Omit<Staging, "draft">>)
-  | {
-      readonly kind: "row";
-      readonly rangeId: string;
-      readonly startKey: Bytes;
-      readonly assignment: Assignment;
-    }
-  /** In place of rows, from cluster version 5. */
+  | StagedRow
   | ({ readonly kind: "columns" } & RangeColumns);
 
 const ids = { importId: text, keyspaceId: uint };
@@ -101,11 +95,7 @@ const importsTable = table<ShardState, StoredImport>({
       after: ["start", "row", "columns"],
       fields: struct({ ...ids, parts: uint, deadlineMs: uint }),
     },
-    row: {
-      tag: 9,
-      after: ["import", "row"],
-      fields: struct({ rangeId: text, startKey: byteString, assignment: assignmentCodec }),
-    },
+    row: STAGED_ROW,
     columns: {
       tag: 221,
       version: GROWTH_VERSION,
@@ -239,11 +229,11 @@ function keepStaging(state: ShardState, scope: EntryScope, staging: Staging): vo
   state.due.add({ kind: "import", deadlineMs, importId }, deadlineMs);
 }
 
-function hasRoom({ imports, version }: ShardState, rows: readonly DraftRow[]): boolean {
-  const drafts = imports.toValues().map(({ draft }) => draft);
-  if (version < MOVES_VERSION) {
-    return drafts.reduce((sum, { rowCount }) => sum + rowCount, rows.length) <= STAGED_ROWS_MAX;
-  }
+function hasRoom(state: ShardState, rows: readonly DraftRow[]): boolean {
+  const drafts = state.imports.toValues().map(({ draft }) => draft);
+  const rowsMax = pastStagedRowsMax(state);
+  if (rowsMax !== undefined)
+    return drafts.reduce((sum, { rowCount }) => sum + rowCount, rows.length) <= rowsMax;
   const added = rows.reduce(
     (sum, row) => sum + importedBytes(row.startKey, row.intendedReplicas),
     0,
@@ -257,36 +247,21 @@ function* storedImports(
 ): Generator<StoredImport> {
   for (const [{ draft: _, ...fields }, rows] of imports) {
     yield { kind: "import", ...fields };
-    if (version >= GROWTH_VERSION) {
-      const orders = new Float64Array(rows.length);
-      const writer = new ColumnWriter(rows, orders, new HolderNumbers(), stagedStatus);
-      while (!writer.isDone) yield { kind: "columns", ...writer.nextBlock() };
+    const past = pastStagedRows(rows, version);
+    if (past !== undefined) {
+      yield* past;
       continue;
     }
-    const { listed, statuses } = rows;
-    for (let at = 0; at < rows.length; at++) {
-      const row = listed.rows[at] as number;
-      const assignment = defined(statuses[at], "it is in the list");
-      yield {
-        kind: "row",
-        rangeId: listed.keys.id(row),
-        startKey: listed.keys.key(row),
-        assignment,
-      };
-    }
+    const orders = new Float64Array(rows.length);
+    const writer = new ColumnWriter(rows, orders, new HolderNumbers(), stagedStatus);
+    while (!writer.isDone) yield { kind: "columns", ...writer.nextBlock() };
   }
 }
 
 function loadImport(state: ShardState, stored: StoredImport): string | undefined {
   const { imports, keyspaces, timeMs, due } = state;
   if (stored.kind === "columns") return lastOf(imports).draft.load(stored);
-  if (stored.kind === "row") {
-    const { draft } = lastOf(imports);
-    if (!draft.ranges.isNextKey(stored.startKey)) return "staged rows are in order";
-    const id = splitId(stored.rangeId);
-    const row = { startKey: stored.startKey, ...stored.assignment };
-    return id && draft.append(id, row) ? undefined : "MS2: a staged row has an id of its own";
-  }
+  if (stored.kind === "row") return loadStagedRow(lastOf(imports).draft, stored);
   const { importId, keyspaceId, parts, deadlineMs } = stored;
   if (!isAboveAll(imports, importId)) return "imports: order";
   if (!keyspaces.has(keyspaceId)) return "an import's keyspace is missing";

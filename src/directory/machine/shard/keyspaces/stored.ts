@@ -6,34 +6,20 @@
 
 import { defined } from "../../../../common/base/assert.ts";
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
-import type { Bytes } from "../../../../common/base/bytes.ts";
 import {
   GROWTH_VERSION,
   MOVES_VERSION,
   PLACEMENT_VERSION,
 } from "../../../../common/base/cluster-version.ts";
-import {
-  bool,
-  byteString,
-  type Codec,
-  optional,
-  struct,
-  text,
-  uint,
-} from "../../../../common/base/codec.ts";
+import { bool, byteString, optional, struct, text } from "../../../../common/base/codec.ts";
 import { type Span, spansEqual, WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
 import { RangeIndexer } from "../ranges/indexer.ts";
 import { isClosed } from "../ranges/ranges.ts";
-import { recordFieldsCodec } from "../ranges/record-codec.ts";
-import { opened } from "../ranges/store/range-rows.ts";
-import { splitId } from "../ranges/store/row-keys.ts";
-import type { RecordFields } from "../ranges/store/statuses.ts";
 import { BASE_KEYSPACE_ID, type Keyspace, type ShardState } from "../state.ts";
 import {
   epochCodec,
   type Holder,
-  holderCodec,
   keyspaceTermsCodec,
   type RangeStatus,
   revisionCodec,
@@ -41,28 +27,18 @@ import {
 } from "../types.ts";
 import { HolderNumbers } from "./holder-numbers.ts";
 import {
+  type ColumnReaderOptions,
   ColumnReader,
   ColumnWriter,
   type RangeColumns,
   rangeColumnsCodec,
 } from "./range-columns.ts";
-
-/** Without its holder, which has records of its own. */
-interface StoredRange extends Pick<RangeStatus, "ownDeadlineMs" | "ownCapMs"> {
-  readonly rangeId: string;
-  readonly startKey: Bytes;
-  readonly status: RecordFields;
-  readonly detachedOrder: number;
-}
-
-const rangeCodec: Codec<StoredRange> = struct<StoredRange>({
-  rangeId: text,
-  startKey: byteString,
-  status: recordFieldsCodec,
-  ownDeadlineMs: uint,
-  ownCapMs: uint,
-  detachedOrder: uint,
-});
+import {
+  PastRangeReader,
+  pastRangeWriter,
+  RANGE_RECORDS,
+  type RangeRecordOfPast,
+} from "../../past/range-records.ts";
 
 type StoredKeyspace =
   | ({ readonly kind: "keyspace" } & Pick<Keyspace, "terms" | "everGranted" | "importedBy">)
@@ -72,13 +48,7 @@ type StoredKeyspace =
   | ({ readonly kind: "lifecycle" } & Pick<Keyspace, "isClosed" | "epochFloor">)
   /** Follows a keyspace of which the shard has only a part. */
   | ({ readonly kind: "span" } & Span)
-  /**
-   * Of the ranges from here to the next such record. Holders are numbered from 1 and spelt out at
-   * their first use; 0 is none.
-   */
-  | { readonly kind: "holder"; readonly number: number; readonly first: Holder | undefined }
-  | ({ readonly kind: "range" } & StoredRange)
-  /** In place of the two above, from cluster version 5. */
+  | RangeRecordOfPast
   | ({ readonly kind: "columns" } & RangeColumns);
 
 export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspace>({
@@ -102,17 +72,7 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
       after: ["keyspace", "update", "lifecycle"],
       fields: struct({ startKey: byteString, endKey: optional(byteString) }),
     },
-    holder: {
-      tag: 43,
-      version: PLACEMENT_VERSION,
-      after: ["keyspace", "update", "lifecycle", "span", "range"],
-      fields: struct({ number: uint, first: optional(holderCodec) }),
-    },
-    range: {
-      tag: 7,
-      after: ["keyspace", "update", "lifecycle", "span", "holder", "range"],
-      fields: rangeCodec,
-    },
+    ...RANGE_RECORDS,
     columns: {
       tag: 220,
       version: GROWTH_VERSION,
@@ -136,38 +96,21 @@ function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
       orders: orders.slice(0, statuses.length),
     };
   });
-  const hasColumns = state.version >= GROWTH_VERSION;
+  const holders = new HolderNumbers();
+  const past = pastRangeWriter(state, holders);
   function* records(): Generator<StoredKeyspace> {
-    const holders = new HolderNumbers();
-    let holderNumber = 0;
     for (const keyspace of keyspaces) {
       const { terms, everGranted, importedBy, updatedRevision, isClosed, epochFloor } = keyspace;
       yield { kind: "keyspace", terms, everGranted, importedBy };
       if (updatedRevision !== 0) yield { kind: "update", updatedRevision };
       if (isClosed || epochFloor !== 0) yield { kind: "lifecycle", isClosed, epochFloor };
       if (!spansEqual(keyspace.span, WHOLE_SPAN)) yield { kind: "span", ...keyspace.span };
-      if (hasColumns) {
-        const writer = new ColumnWriter(keyspace.ranges, keyspace.orders, holders);
-        while (!writer.isDone) yield { kind: "columns", ...writer.nextBlock() };
+      if (past !== undefined) {
+        yield* past(keyspace.ranges, keyspace.orders);
         continue;
       }
-      const { listed, statuses } = keyspace.ranges;
-      for (let at = 0; at < statuses.length; at++) {
-        const [row, status] = [listed.rows[at] as number, statuses[at] as RangeStatus];
-        const number = holders.of(status.holder);
-        if (number !== holderNumber) yield { kind: "holder", number, first: holders.takeNew()[0] };
-        holderNumber = number;
-        const [rangeId, startKey] = [listed.keys.id(row), listed.keys.key(row)];
-        yield {
-          kind: "range",
-          rangeId,
-          startKey,
-          status,
-          ownDeadlineMs: status.ownDeadlineMs,
-          ownCapMs: status.ownCapMs,
-          detachedOrder: keyspace.orders[row] as number,
-        };
-      }
+      const writer = new ColumnWriter(keyspace.ranges, keyspace.orders, holders);
+      while (!writer.isDone) yield { kind: "columns", ...writer.nextBlock() };
     }
   }
   return records();
@@ -177,11 +120,11 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
   readonly #state: ShardState;
   /** Whose ranges are being loaded. */
   #keyspace: Keyspace | undefined;
-  #indexer: RangeIndexer | undefined;
   #columns: ColumnReader | undefined;
-  /** By their numbers, and that of the ranges that come next. */
+  #target: ColumnReaderOptions | undefined;
+  /** By their numbers. */
   readonly #holders: (Holder | undefined)[] = [undefined];
-  #holder: Holder | undefined;
+  readonly #past = new PastRangeReader();
 
   constructor(state: ShardState) {
     this.#state = state;
@@ -205,11 +148,8 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
         lastOf(keyspaces).ranges.span = { startKey: stored.startKey, endKey: stored.endKey };
         return undefined;
       case "holder":
-        if (stored.first !== undefined) this.#holders.push(stored.first);
-        this.#holder = this.#holders[stored.number];
-        return stored.number < this.#holders.length ? undefined : "a holder is unknown";
       case "range":
-        return this.#addRange(stored);
+        return this.#past.load(defined(this.#target, "ranges follow their keyspace"), stored);
       case "columns":
         return defined(this.#columns, "ranges follow their keyspace").load(stored);
     }
@@ -239,14 +179,15 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const counted = { unownedCount: 0, importedBy, isClosed: false, epochFloor: 0 as Epoch };
     const keyspace = (this.#keyspace = { terms, updatedRevision, ranges, everGranted, ...counted });
     keyspaces.set(keyspaceId, keyspace);
-    const indexer = (this.#indexer = new RangeIndexer(this.#state, keyspace));
-    this.#columns = new ColumnReader({
+    const indexer = new RangeIndexer(this.#state, keyspace);
+    this.#target = {
       ranges,
       pool: this.#state.rangesById.caches.statuses,
       holders: this.#holders,
       judge: (status) => this.#judge(status, keyspace),
       index: (row) => indexer.add(row),
-    });
+    };
+    this.#columns = new ColumnReader(this.#target);
     return undefined;
   }
 
@@ -257,24 +198,6 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     this.#keyspace.ranges.closeSpan();
     rangesById.publish(this.#keyspace.ranges);
     return undefined;
-  }
-
-  #addRange(stored: StoredRange): string | undefined {
-    const { rangesById } = this.#state;
-    const keyspace = defined(this.#keyspace, "a range follows its keyspace");
-    if (!keyspace.ranges.isNextKey(stored.startKey)) return "MS1: ranges are in order";
-    const { ownDeadlineMs, ownCapMs } = stored;
-    const status = rangesById.caches.statuses.of(stored.status, {
-      ownDeadlineMs,
-      ownCapMs,
-      holder: this.#holder,
-    });
-    const wrong = this.#judge(status, keyspace);
-    if (wrong !== undefined) return wrong;
-    const id = splitId(stored.rangeId);
-    const slot = id && keyspace.ranges.push(id, stored.startKey, status, stored.detachedOrder);
-    if (slot === undefined) return "MS2: range ids are not repeated";
-    return this.#indexer?.add(opened(slot).row);
   }
 
   #judge(record: RangeStatus, keyspace: Keyspace): string | undefined {

@@ -11,6 +11,7 @@ import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import type { Keyspace, ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import { splitId, type SplitId } from "./store/row-keys.ts";
+import { hadNoMergeMarks } from "../../past/rules.ts";
 
 /** The ids of the keyspaces in which a merge has removed one of the first boundaries. */
 const mergedOf = perState(() => numberMap<number, number>());
@@ -31,7 +32,7 @@ export function lastPartition(state: ShardState, { ranges, terms }: Keyspace): S
 
 /** A right side with ordinal 0 came from a split, so its merge removes no first boundary. */
 export function noteMerge(state: ShardState, { keyspaceId, rangeId }: RangeRecord): void {
-  if (state.version >= COPIES_VERSION && splitId(rangeId)?.ordinal !== 0)
+  if (!hadNoMergeMarks(state) && splitId(rangeId)?.ordinal !== 0)
     mergedOf(state).set(keyspaceId, keyspaceId);
 }
 

@@ -10,7 +10,7 @@
  */
 
 import { type Epoch, type Revision, REVISION_INDEX_LIMIT } from "../../../../common/base/brands.ts";
-import { LINEAGE_VERSION, MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, text, uint } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table, table } from "../../common/snapshot/table.ts";
@@ -19,6 +19,7 @@ import type { ShardState } from "../state.ts";
 import { epochCodec, type KeyspaceTerms, revisionCodec } from "../types.ts";
 import { claimsOf } from "./claims.ts";
 import { witnessesOf } from "./witnesses.ts";
+import { hadNoRestoreGuards } from "../../past/rules.ts";
 
 export interface RestorePoint {
   /** Of every grant up to this revision, the saved state tells who accepted it. */
@@ -145,7 +146,12 @@ export function isCollectingReports(state: ShardState): boolean {
 export function isRebuilding(state: ShardState): boolean {
   const { point } = gateOf(state);
   if (state.generation === 0 || point?.fromRevision !== 0 || point.lastKeyspaceId > 0) return false;
-  return state.version >= LINEAGE_VERSION && claimsOf(state).rules?.acceptsLoss === false;
+  return isGuarded(state) && claimsOf(state).rules?.acceptsLoss === false;
+}
+
+/** Whether a restore holds spans without claims back, and hears witnesses. */
+export function isGuarded(state: ShardState): boolean {
+  return !hadNoRestoreGuards(state);
 }
 
 export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {

@@ -12,7 +12,6 @@ import {
   spansEqual,
   spansOverlap,
 } from "../../../../common/base/span.ts";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { copyOf, retire } from "../moves/copies.ts";
 import { carryOutSplit } from "../ranges/bounds.ts";
@@ -20,7 +19,7 @@ import { changeSlot } from "../ranges/slots.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type RangeRecord, type RangeSlot, UNKNOWN_HOLDER } from "../types.ts";
 import { type Claim, claimsOf, type Segment } from "./claims.ts";
-import { isRebuilding } from "./gate.ts";
+import { isGuarded, isRebuilding } from "./gate.ts";
 import { addWitnesses } from "./halting.ts";
 import { comparePositions, ofKeyspace, type Verdict, verdictOf } from "./verdict.ts";
 
@@ -85,8 +84,7 @@ export class Holders {
     const waiting = { holder: UNKNOWN_HOLDER, epoch: (keyspace.epochFloor + 1) as Epoch };
     // The floor of a name that was deleted since is of this generation, and that name starts empty.
     if (isRebuilding(this.#state)) return this.#isOld(waiting) ? waiting : undefined;
-    if (this.#state.version < LINEAGE_VERSION || isInBackup || newest === undefined)
-      return undefined;
+    if (!isGuarded(this.#state) || isInBackup || newest === undefined) return undefined;
     if (tables.rules?.acceptsLoss === true) return undefined;
     const hasData = tables.some(name, (segment) => claimsIn(keyspace, segment).length > 0);
     return hasData ? waiting : undefined;
@@ -121,7 +119,7 @@ export class Holders {
     const isUnguarded = kind === "owner" && claim.position === undefined && isStored(claim);
     const mayTestify = isRebuilding(this.#state)
       ? kind === "owner" || kind === "replica"
-      : isUnguarded && this.#state.version >= LINEAGE_VERSION;
+      : isUnguarded && isGuarded(this.#state);
     if (!mayTestify) return false;
     if ((claim.epochFloor ?? epochFloor) !== epochFloor) return false;
     if (this.#isSpare(terms.name, epochFloor, span, claim)) return false;
@@ -164,7 +162,7 @@ export class Holders {
     const { name } = keyspace.terms;
     const segments = claimsOf(state).within(name, range);
     // A rebuild holds back a keyspace without any claims too, and releases it again.
-    if (segments.length === 0 && state.version >= LINEAGE_VERSION)
+    if (segments.length === 0 && isGuarded(state))
       segments.push({ ...WHOLE_SPAN, name, claims: [] });
     for (const segment of segments) {
       const claims = claimsIn(keyspace, segment);

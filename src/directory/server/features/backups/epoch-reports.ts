@@ -8,7 +8,7 @@ import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { type Claim, claimsOf } from "../../../machine/shard/restore/claims.ts";
 import type { SpanClaim } from "../../../machine/shard/restore/holders.ts";
 import { gateOf } from "../../../machine/shard/restore/gate.ts";
-import type { Mark } from "../../../machine/shard/restore/reports.ts";
+import type { ReportEpochs } from "../../../machine/shard/restore/reports.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -53,7 +53,6 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
   if (!node.ok) return node;
   const unavailable = await readGroups(groups, [group], context);
   if (unavailable !== undefined) return failed(unavailable);
-  // The cluster may have servers that cannot read the command.
   if (groups.rootState.generation === 0) return ok({ header: headerOf(groups, group) });
   const foreign = await highestForeignEpoch(groups, request.marks, context);
   if (!foreign.ok) return foreign;
@@ -63,7 +62,7 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
   );
   const { dataUuid, nodeId } = node.value;
   const reporter = { nodeId, dataUuid, incarnation: request.owner.incarnation };
-  const marks: Mark[] = [];
+  const marks: ReportEpochs["marks"][number][] = [];
   const claims: SpanClaim[] = [];
   const all: SpanClaim[] = [];
   for (const mark of request.marks) {

@@ -10,7 +10,6 @@
 
 import type { DigestCounts } from "../../../admin/port.ts";
 import type { GroupId, Revision, ServerId } from "../../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { brandedUint, struct, text } from "../../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { Digest } from "../../../machine/common/digest.ts";
@@ -89,7 +88,7 @@ export class IntegrityCheck {
     const { checkEveryMs: everyMs, groups } = this.#options;
     const isRecent = groups.clock.nowMs() - this.#markedAtMs < everyMs;
     if (everyMs === 0 || isRecent || this.#run !== undefined) return undefined;
-    if (groups.rootState.version < MOVES_VERSION || this.#voters().length < 2) return undefined;
+    if (this.#voters().length < 2) return undefined;
     schedule.dueIn(everyMs);
     const request = { requestId: undefined, command: { kind: "markDigest" } } as const;
     return this.#access.submitOnce(request, STEP_TIMEOUT_MS);

@@ -118,7 +118,6 @@ const READ_FENCE = peerMethod({
     struct({}),
     struct<FenceState>({ canBeFenced: bool, fence: optional(fenceRecord) }),
   ),
-  ifUnknown: { canBeFenced: false, fence: undefined },
   serve: ({ backups }: Asked) => ok(backups.recovery.fenceState),
 });
 const RAISE_FENCE = peerMethod({
@@ -202,8 +201,8 @@ export class Recovery {
   }
 
   /**
-   * A server that gives no report may still be part of a quorum: it may run release 0.1.0, or be
-   * cut off from this server only. So every surviving holder tries a linearizable read.
+   * A server that gives no report may still be part of a quorum: it may be cut off from this
+   * server only. So every surviving holder tries a linearizable read.
    */
   async #checkStopped(group: GroupId, survivors: readonly Survivor[]): Promise<void> {
     const { groups, peerStatus } = this.#options;
@@ -219,7 +218,7 @@ export class Recovery {
     if (!(await Promise.all(survivors.map(canRead))).includes(true)) return;
     throw new BackupError(
       `group ${group} has a quorum, with servers that do not answer this one`,
-      "upgrade or reconnect them",
+      "reconnect them",
     );
   }
 
@@ -244,7 +243,7 @@ export class Recovery {
   async #fenceAll({ generation, survivors }: Survey): Promise<void> {
     const { groups } = this.#options;
     const request = { serverId: groups.self, generation };
-    const ids = survivors.filter((one) => one.canBeFenced).map(({ serverId }) => serverId);
+    const ids = survivors.map(({ serverId }) => serverId);
     for (const server of ids.toSorted((a, b) => a - b)) {
       const raised = await (server === groups.self
         ? this.raiseFence(request)

@@ -3,7 +3,7 @@
  */
 
 import type { ServerId } from "../../../../common/base/brands.ts";
-import { FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
+import { SERVED_VERSION, FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
 import { raiseTo } from "../../../machine/root/servers.ts";
 import type { ClusterRecord } from "../../../machine/root/types.ts";
 import { differenceWords } from "../../../verdict/server-list.ts";
@@ -18,6 +18,7 @@ import {
 } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
 import { type Access, accessesOf } from "./operated-group.ts";
+import { isServed } from "../../groups/cluster-groups.ts";
 
 /** A server that is found has heard of the root within this time. */
 const UNFOUND_MS = 3_000;
@@ -25,17 +26,24 @@ const UNFOUND_MS = 3_000;
 const CALL_TIMEOUT_MS = 900;
 
 /**
- * The first leader records the cluster's identity. Leaders then record the stores of the founding
- * servers, which a server that joins later must know (law 30).
+ * The first leader records the cluster's version and identity. Leaders then record the stores of
+ * the founding servers, which a server that joins later must know (law 30).
  */
 export function clusterFounder(
   groups: Serving,
   cluster: ClusterRecord,
   rememberedStoreOf?: (server: ServerId) => string | undefined,
 ): Duty {
+  const raise = async (): Promise<unknown> => {
+    const serverIds = cluster.servers.map(({ serverId }) => serverId);
+    // A founder that has stopped meanwhile must not keep a new cluster from serving.
+    const version = Math.max(SERVED_VERSION, await commonVersion(groups, serverIds));
+    return submitStep(groups.root, raiseTo(version, []));
+  };
   const next = (): Work => {
     const { root, rootState } = groups;
-    if (rootState.cluster === undefined) return submitStep(root, { kind: "initCluster", cluster });
+    if (rootState.cluster === undefined)
+      return isServed(groups) ? submitStep(root, { kind: "initCluster", cluster }) : raise();
     for (const { serverId, isBorn, storeUuid: recorded, isRemoved } of rootState.servers.values()) {
       if (!isBorn || recorded !== "" || isRemoved) continue;
       const storeUuid = rememberedStoreOf?.(serverId);
@@ -58,8 +66,7 @@ export function versionRaiser(groups: Serving): Duty {
   const next = async (): Promise<void> => {
     if (groups.rootState.version >= supportedVersion || !groups.rootState.cluster) return;
     const serverIds = members();
-    const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
-    const version = Math.min(...versions.map((one) => one ?? FIRST_VERSION));
+    const version = await commonVersion(groups, serverIds);
     if (version <= groups.rootState.version || !root.isLeader) return;
     // A server that was added meanwhile might not be able to read the entry.
     if (members().some((id) => !serverIds.includes(id))) return;
@@ -68,6 +75,11 @@ export function versionRaiser(groups: Serving): Duty {
     if (groups.rootState.version === version) logger.info("clusterVersionRaised", { version });
   };
   return { where: rootLeader(groups), everyMs: 500, wakesOn: () => groups.rootState.cluster, next };
+}
+
+async function commonVersion(groups: Serving, serverIds: readonly ServerId[]): Promise<number> {
+  const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
+  return Math.min(...versions.map((one) => one ?? FIRST_VERSION));
 }
 
 /**

@@ -11,7 +11,6 @@ import {
   type ReplicaId,
   type ServerId,
 } from "../../../../common/base/brands.ts";
-import { FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { type Configuration, membersOf } from "../../../raft/configuration.ts";
 import { memberOn, nextReplicaOn, replicaOf, serversOf } from "../../../replica/host.ts";
@@ -132,7 +131,6 @@ async function refuseOutdated(
   serverIds: readonly ServerId[],
 ): Promise<Refusal | undefined> {
   const { version } = groups.rootState;
-  if (version === FIRST_VERSION) return undefined;
   const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
   const id = serverIds.find((_, at) => (versions[at] ?? version) < version);
   if (id === undefined) return undefined;

@@ -9,7 +9,7 @@ import {
   type ServerId,
   type Term,
 } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION, SUPPORTED_VERSION } from "../../../../common/base/cluster-version.ts";
+import { SUPPORTED_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -51,10 +51,6 @@ export const getStatus: Handler<"getStatus"> = async (
   if (server !== groups.self) {
     if (!groups.facts.servers().some(({ serverId }) => serverId === server))
       return failed(refusal("NOT_FOUND", `no server ${server}; see \`cadastre cluster members\``));
-    if (groups.rootState.version < COPIES_VERSION) {
-      const message = `a status is relayed from cluster version ${COPIES_VERSION} on`;
-      return failed(refusal("INVALID", `${message}; ask server ${server} itself`));
-    }
     const request = group === undefined ? {} : { linearizableGroup: group };
     return await callPeer(groups, { server, method: PEER_STATUS, request }, context);
   }

@@ -19,31 +19,22 @@ export type Shortage = Pick<StopObstacle, "keyspace" | "reason" | "message">;
 const shortages = list(struct<Shortage>({ keyspace: text, reason: text, message: text }));
 
 /** What the loss of the largest node or zone would cause. */
-export const LOW_HEADROOM: ShardQuery<object, readonly Shortage[]> = {
-  ...shardQuery<object, readonly Shortage[]>(
-    "LowHeadroom",
-    struct({}),
-    shortages,
-    (source, _question, shard, groups) =>
-      burdensOf(source, shard, groups).flatMap(afterWorstLoss).slice(0, ITEMS_MAX),
-  ),
-  ifUnknown: [],
-};
+export const LOW_HEADROOM: ShardQuery<object, readonly Shortage[]> = shardQuery<
+  object,
+  readonly Shortage[]
+>("LowHeadroom", struct({}), shortages, (source, _question, shard, groups) =>
+  burdensOf(source, shard, groups).flatMap(afterWorstLoss).slice(0, ITEMS_MAX),
+);
 
 /** What a stop of these nodes would cause. */
-export const STOP_WARNINGS: ShardQuery<readonly string[], readonly Shortage[]> = {
-  ...shardQuery<readonly string[], readonly Shortage[]>(
-    "StopWarnings",
-    list(text),
-    shortages,
-    (source, nodeIds, shard, groups) => {
-      const stoppedIds = new Set(nodeIds);
-      const burdens = burdensOf(source, shard, groups);
-      return burdens.flatMap((one) => afterStop(one, stoppedIds)).slice(0, ITEMS_MAX);
-    },
-  ),
-  ifUnknown: [],
-};
+export const STOP_WARNINGS: ShardQuery<readonly string[], readonly Shortage[]> = shardQuery<
+  readonly string[],
+  readonly Shortage[]
+>("StopWarnings", list(text), shortages, (source, nodeIds, shard, groups) => {
+  const stoppedIds = new Set(nodeIds);
+  const burdens = burdensOf(source, shard, groups);
+  return burdens.flatMap((one) => afterStop(one, stoppedIds)).slice(0, ITEMS_MAX);
+});
 
 function burdensOf(source: ViewSource, shard: ShardGroup, groups: ClusterGroups): Burden[] {
   return [...loadBurdens(source, loadsOf(groups, shard)), ...dataBurdens(source)];

@@ -4,7 +4,6 @@
  */
 
 import type { Epoch, GroupId } from "../../../../common/base/brands.ts";
-import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, nothing, struct, text } from "../../../../common/base/codec.ts";
 import { largest } from "../../../../common/base/collections/largest.ts";
 import { ok } from "../../../../common/base/result.ts";
@@ -104,8 +103,7 @@ export class ActivityReports {
   }
 
   isDue({ activity, unready }: Beat): boolean {
-    const hasNews = (activity ?? unready) !== undefined || this.#unreadyGroups.size > 0;
-    return hasNews && this.#agent.host.rootState.version >= OWN_TOOL_VERSION;
+    return (activity ?? unready) !== undefined || this.#unreadyGroups.size > 0;
   }
 
   async send(beat: Beat, { incarnation, nodeId }: Owner, context: CallContext): Promise<void> {

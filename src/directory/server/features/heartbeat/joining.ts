@@ -56,10 +56,10 @@ async function obstacleOf(
   { node, stored }: Pick<Beat, "node"> & Pick<JoiningBeat, "stored">,
   context: CallContext,
 ): Answered<string> {
-  const { host, services } = agent;
+  const { services } = agent;
   if (node.reportsStored === true) {
     if (stored === undefined) return ok(STORED_WANTED);
-    const admitted = await isAdmitted({ root: host.rootState, services, node, stored }, context);
+    const admitted = await isAdmitted({ services, node, stored }, context);
     if (!admitted.ok) return admitted;
     if (!admitted.value) return ok(FOREIGN);
   }

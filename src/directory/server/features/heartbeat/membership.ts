@@ -4,11 +4,6 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import {
-  HEARTBEAT_VERSION,
-  OWN_TOOL_VERSION,
-  upgradeNeededText,
-} from "../../../../common/base/cluster-version.ts";
 import type { Prng } from "../../../../common/base/prng.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { isTrialCluster } from "../../../../common/base/trial-cluster.ts";
@@ -24,7 +19,7 @@ import {
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { refuseSuperseded } from "../../calls/refusals.ts";
-import { requireVersion } from "../../calls/versions.ts";
+import { requireServed } from "../../calls/versions.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { decodeToken, type Token } from "./token.ts";
@@ -67,8 +62,8 @@ export class JoinQueue {
 
 /** Returns the beat's token, or a new one for a process that has just started. */
 export async function readToken(agent: Agent, beat: Beat, context: CallContext): Answered<Token> {
-  const tooOld = await requireVersion(agent.host, "Heartbeat", context, HEARTBEAT_VERSION);
-  if (tooOld !== undefined) return failed({ ...tooOld, reason: "TRANSIENT" });
+  const tooOld = await requireServed(agent.host, context);
+  if (tooOld !== undefined) return failed(tooOld);
   if (beat.token.length === 0) return await newToken(agent, beat.node, context);
   const token = decodeToken(beat.token);
   if (token?.nodeId === beat.node.nodeId) {
@@ -174,12 +169,11 @@ export async function drain(agent: Agent, owner: Owner, context: CallContext): P
 }
 
 /** What the node has asked for, and the cluster lacks. It is usually empty. */
-export function noticeFor(root: RootState, { copyAddress, keyspaces }: NodeIdentity): string {
+export function noticeFor(root: RootState, { keyspaces }: NodeIdentity): string {
   const unknown = keyspaces?.find((name) => !root.keyspaceIds.has(name));
-  if (unknown !== undefined)
-    return `there is no keyspace ${unknown}; create it, or correct the name`;
-  if (copyAddress === undefined || root.version >= OWN_TOOL_VERSION) return "";
-  return upgradeNeededText("copy_address", root.version, OWN_TOOL_VERSION);
+  return unknown === undefined
+    ? ""
+    : `there is no keyspace ${unknown}; create it, or correct the name`;
 }
 
 function newRequestId({ host, prng }: Agent): RequestId {

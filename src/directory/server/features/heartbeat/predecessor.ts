@@ -4,7 +4,6 @@
  * it registers only once the first has missed two renewals, which is before its leases end.
  */
 
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, text } from "../../../../common/base/codec.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { NO_DATA_UUID, type NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
@@ -27,8 +26,7 @@ export async function isRunningElsewhere(
   { dataUuid = NO_DATA_UUID, nodeId }: NodeIdentity,
   context: CallContext,
 ): Promise<boolean> {
-  const { nodes, version } = host.rootState;
-  if (version < LINEAGE_VERSION || nodes.get(nodeId)?.dataUuid !== dataUuid) return false;
+  if (host.rootState.nodes.get(nodeId)?.dataUuid !== dataUuid) return false;
   const asked = { query: IS_RENEWING, question: nodeId, allowPartial: true };
   const survey = await surveyShards(host, asked, context);
   return survey.ok && survey.value.parts.includes(true);

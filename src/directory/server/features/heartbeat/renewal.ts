@@ -5,17 +5,7 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
-import {
-  bool,
-  type Codec,
-  list,
-  optional,
-  struct,
-  text,
-  uint,
-  union,
-} from "../../../../common/base/codec.ts";
+import { bool, list, optional, struct, text, uint, union } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -27,10 +17,10 @@ import { openShard, refuseElsewhere } from "../../calls/open-shard.ts";
 import { refuseSubmit, refuseUnavailable } from "../../calls/refusals.ts";
 import { isElsewhere, type ShardGroup } from "../../groups/cluster-groups.ts";
 import { callPeer } from "../../peers/failover.ts";
-import { type Answered, binaryCodecs, type PeerMethod, peerMethod } from "../../peers/methods.ts";
+import { type Answered, binaryCodecs, peerMethod } from "../../peers/methods.ts";
 import { closedText } from "../leases/renew.ts";
 import type { Serving } from "../serving.ts";
-import { plainReportCodec, type Report, reportCodec } from "./report.ts";
+import { type Report, reportCodec } from "./report.ts";
 import { PART_BYTES, Reporter } from "./reporter.ts";
 import { type Cursor, cursorCodec, type Ticket, ticketCodec } from "./token.ts";
 
@@ -51,32 +41,27 @@ export type Renewed =
   /** The first of the ranges that a stopped node still owns. */
   | { readonly kind: "remaining"; readonly tickets: readonly Ticket[] };
 
-const RENEW_FOR_NODE = renewalMethod("RenewForNode", plainReportCodec);
-const RENEW_WITH_MOVES = renewalMethod("RenewForNodeWithMoves", reportCodec);
-
-function renewalMethod(name: string, report: Codec<Report>): PeerMethod<RenewalQuestion, Renewed> {
-  return peerMethod<RenewalQuestion, Renewed>({
-    name,
-    framing: "held",
-    target: "holder",
-    retry: "hedge",
-    codecs: binaryCodecs(
-      struct<RenewalQuestion>({
-        owner: ownerCodec,
-        cursor: cursorCodec,
-        keyspaces: optional(list(text)),
-        mayWaitMs: uint,
-        isStopped: bool,
-      }),
-      union<Renewed>({
-        report: [1, struct({ report })],
-        noSession: [2, struct({})],
-        remaining: [3, struct({ tickets: list(ticketCodec) })],
-      }),
-    ),
-    serve: renewHere,
-  });
-}
+const RENEW_FOR_NODE = peerMethod<RenewalQuestion, Renewed>({
+  name: "RenewForNodeWithMoves",
+  framing: "held",
+  target: "holder",
+  retry: "hedge",
+  codecs: binaryCodecs(
+    struct<RenewalQuestion>({
+      owner: ownerCodec,
+      cursor: cursorCodec,
+      keyspaces: optional(list(text)),
+      mayWaitMs: uint,
+      isStopped: bool,
+    }),
+    union<Renewed>({
+      report: [1, struct({ report: reportCodec })],
+      noSession: [2, struct({})],
+      remaining: [3, struct({ tickets: list(ticketCodec) })],
+    }),
+  ),
+  serve: renewHere,
+});
 
 export function renewForNode(
   host: Serving,
@@ -84,9 +69,8 @@ export function renewForNode(
   context: CallContext,
 ): Answered<Renewed> {
   const { group } = request.cursor;
-  const method = host.rootState.version < OWN_TOOL_VERSION ? RENEW_FOR_NODE : RENEW_WITH_MOVES;
   return isElsewhere(host, group)
-    ? callPeer(host, { group, method, request }, context)
+    ? callPeer(host, { group, method: RENEW_FOR_NODE, request }, context)
     : renewHere(host, request, context);
 }
 

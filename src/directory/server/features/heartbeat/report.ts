@@ -6,13 +6,11 @@
 
 import type { Epoch, GroupId, Revision } from "../../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
-import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
   byteString,
   type Codec,
-  type FieldsOf,
   list,
   optional,
   struct,
@@ -72,42 +70,25 @@ export interface ListedRange extends Span {
 
 const bounds = { startKey: byteString, endKey: optional(byteString) };
 
-const rangeFields = {
+const rangeCodec = struct<ListedRange>({
   ...bounds,
   epoch: epochCodec,
   mustHoldEpoch: epochCodec,
   ticket: optional(ticketCodec),
   leftMs: optional(uint),
-};
-
-type PlainReport = Omit<Report, "drops" | "needsCheckIn">;
-
-function reportFields(range: Codec<ListedRange>): FieldsOf<PlainReport> {
-  const named = { keyspaceId: uint, keyspace: text, epochFloor: epochCodec };
-  return {
-    view: viewCodec,
-    spans: list(struct<ListedSpan>({ ...bounds, ...named, ranges: list(range) })),
-    bytes: uint,
-    leases: list(struct({ keyspaceId: uint, leftMs: uint })),
-    intervalMs: uint,
-    marginMs: uint,
-    children: list(brandedUint<GroupId>()),
-  };
-}
-
-/** The form that servers exchange at cluster version 6. It has no range ids, copies or drops. */
-export const plainReportCodec: Codec<Report> = struct<PlainReport>(
-  reportFields(struct<Omit<ListedRange, "rangeId" | "copy">>(rangeFields)),
-);
+  rangeId: optional(text),
+  copy: optional(listedCopyCodec),
+});
+const named = { keyspaceId: uint, keyspace: text, epochFloor: epochCodec };
 
 export const reportCodec: Codec<Report> = struct<Report>({
-  ...reportFields(
-    struct<ListedRange>({
-      ...rangeFields,
-      rangeId: optional(text),
-      copy: optional(listedCopyCodec),
-    }),
-  ),
+  view: viewCodec,
+  spans: list(struct<ListedSpan>({ ...bounds, ...named, ranges: list(rangeCodec) })),
+  bytes: uint,
+  leases: list(struct({ keyspaceId: uint, leftMs: uint })),
+  intervalMs: uint,
+  marginMs: uint,
+  children: list(brandedUint<GroupId>()),
   drops: optional(list(listedDropCodec)),
   needsCheckIn: optional(bool),
 });
@@ -128,7 +109,6 @@ export interface AnswerDraft {
 export function addReport(draft: AnswerDraft, root: RootState, dated: DatedReport): void {
   const { clockMs, group, report } = dated;
   const leaseOf = (keyspaceId: number): string => `${group}.${keyspaceId}.${report.view.edition}`;
-  const hasIds = root.version >= OWN_TOOL_VERSION;
   for (const { epochFloor, keyspace, ticket, ...span } of report.drops ?? []) {
     const drop = { keyspace, span, stamp: ticket.deletionId, epochFloor };
     (draft.drops ??= []).push({ ...drop, ticket: encodeDropTicket(ticket) });
@@ -149,7 +129,7 @@ export function addReport(draft: AnswerDraft, root: RootState, dated: DatedRepor
       untilMs: deadlineOf(clockMs, leftMs ?? 0),
       mustHoldEpoch: range.mustHoldEpoch,
       epochFloor,
-      id: hasIds && rangeId !== undefined ? `${group}/${keyspaceId}/${rangeId}` : undefined,
+      id: rangeId !== undefined ? `${group}/${keyspaceId}/${rangeId}` : undefined,
       copy: copy && toOutgoing(copy),
     });
     draft.updates.push({

@@ -4,7 +4,6 @@
  * safe to repeat, and safe if it arrives late.
  */
 
-import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NodeRoom } from "../../../../common/base/room.ts";
 import type { ApiServices, CallContext } from "../../../../common/wire/api-services.ts";
@@ -46,7 +45,7 @@ export async function runRound(
   const { cursor, isStopped, node, owner, services, stored, tickets } = round;
   const session = { owner, group: cursor.group };
   if (tickets.count + tickets.progress.length > 0)
-    await inTime(host.timers, round.ticketsMs, submitTickets(host, round, context));
+    await inTime(host.timers, round.ticketsMs, submitTickets(round, context));
   for (;;) {
     const renewed = await renewForNode(host, round, context);
     if (!renewed.ok) return renewed;
@@ -76,7 +75,7 @@ async function complete(
   report: Report,
   context: CallContext,
 ): Answered<RoundResult> {
-  const checkingIn = report.needsCheckIn === true ? checkIn(host, round, context) : undefined;
+  const checkingIn = report.needsCheckIn === true ? checkIn(round, context) : undefined;
   if (checkingIn !== undefined) await inTime(host.timers, round.ticketsMs, checkingIn);
   // Only the root knows a keyspace's hash function.
   const { lastKeyspaceId } = host.rootState;
@@ -93,7 +92,7 @@ async function complete(
 }
 
 /** The outcomes are not needed: the report shows them, and the node repeats any other ticket. */
-function submitTickets(host: Serving, round: Round, context: CallContext): Promise<unknown> {
+function submitTickets(round: Round, context: CallContext): Promise<unknown> {
   const { cursor, owner, services, tickets } = round;
   const { accept, release } = services.ownership;
   const session = { owner, group: cursor.group };
@@ -107,15 +106,15 @@ function submitTickets(host: Serving, round: Round, context: CallContext): Promi
     submit(release, tickets.released),
     submit(release, tickets.refused, true),
     reports.length > 0 && services.moves.reportCopies({ ...session, reports }, context),
-    tickets.dropped.length > 0 && checkIn(host, round, context),
+    tickets.dropped.length > 0 && checkIn(round, context),
   ]);
 }
 
 /** Returns undefined for a node that takes no part in moves. */
-function checkIn(host: Serving, round: Round, context: CallContext): Promise<unknown> | undefined {
+function checkIn(round: Round, context: CallContext): Promise<unknown> | undefined {
   const { cursor, node, owner, room, services, tickets } = round;
   const address = node.copyAddress;
-  if (address === undefined || host.rootState.version < OWN_TOOL_VERSION) return undefined;
+  if (address === undefined) return undefined;
   const deleted = tickets.dropped.slice(0, BATCH_TICKETS);
   const request = { owner, group: cursor.group, address, usesOwnTool: true, room, deleted };
   return services.moves.checkIn(request, context);

@@ -4,7 +4,6 @@
  */
 
 import { generationOf, type GroupId, type Revision } from "../../../../common/base/brands.ts";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { largest } from "../../../../common/base/collections/largest.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { KeyEpoch, OpenSessionAnswer, Owner, Refusal } from "../../../../common/wire/api.ts";
@@ -13,7 +12,6 @@ import { ITEMS_MAX, KEY_EPOCHS_MAX } from "../../../../common/wire/limits.ts";
 import type { EpochMark } from "../../../../common/wire/rpcs/cluster/backups.ts";
 import { NO_DATA_UUID, type NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
 import type { StoredData, StoredSpan } from "../../../../common/wire/streams/heartbeat-store.ts";
-import type { RootState } from "../../../machine/root/state.ts";
 import type { Answered } from "../../peers/methods.ts";
 
 export const STORED_WANTED = "the server is waiting for the list of this node's stored spans";
@@ -46,13 +44,9 @@ interface Session {
 }
 
 /** Whether the node's data belongs to this cluster. If not, the cluster lists it as a problem. */
-export async function isAdmitted(
-  storing: StoringNode & { readonly root: RootState },
-  context: CallContext,
-): Answered<boolean> {
-  const { node, root, services, stored } = storing;
+export async function isAdmitted(storing: StoringNode, context: CallContext): Answered<boolean> {
+  const { node, services, stored } = storing;
   const { highest, lineage } = stored;
-  if (lineage === undefined && root.version < LINEAGE_VERSION) return ok(true);
   const epochs = largest(highest, KEY_EPOCHS_MAX, ({ epoch }) => epoch).map((one) => ({
     ...one,
     group: 0 as GroupId,

@@ -373,7 +373,7 @@ class NodeStream implements HeartbeatStream {
     const token = {
       ...last,
       cursors,
-      staleAtMs: staleAtMs(this.#agent.host, this.#shards, clockMs),
+      staleAtMs: staleAtMs(this.#shards, clockMs),
     };
     this.#sent = { token, bytes: encodeToken(token) };
     return this.#sent.bytes;

@@ -8,7 +8,6 @@
  */
 
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, optional, struct, text } from "../../../../common/base/codec.ts";
 import { ok } from "../../../../common/base/result.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -67,13 +66,8 @@ export class UnheardLog {
   }
 }
 
-/** When the token of the answer to this beat goes stale. Older servers could not read that. */
-export function staleAtMs(
-  host: Serving,
-  shards: readonly ShardSchedule[],
-  clockMs: number,
-): number | undefined {
-  if (host.rootState.version < LINEAGE_VERSION) return undefined;
+/** When the token of the answer to this beat goes stale. */
+export function staleAtMs(shards: readonly ShardSchedule[], clockMs: number): number {
   const leaseMs = shards.reduce((ms, shard) => Math.min(ms, shard.leaseMs), Infinity);
   return clockMs + Math.ceil(2 * (leaseMs === Infinity ? BASE_DURATION_MS : leaseMs));
 }

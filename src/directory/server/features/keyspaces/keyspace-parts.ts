@@ -2,7 +2,6 @@
  * A keyspace's parts in the shards, for totals and checks over all of its spans.
  */
 
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { ok } from "../../../../common/base/result.ts";
 import type { RootState } from "../../../machine/root/state.ts";
@@ -40,42 +39,24 @@ export interface KeyspaceUse {
 }
 
 /** Asks about the keyspace with this id; 0: about all. */
-type PartsQuery = ShardQuery<number, readonly KeyspacePart[]>;
-
-const PART_FIELDS = {
-  keyspaceId: uint,
-  rangeCount: uint,
-  unownedCount: uint,
-  missingCount: uint,
-  updatedRevision: uint,
-};
-
-const partsIn: PartsQuery["run"] = ({ root, shard }, id) =>
-  (id === 0 ? [...shard.keyspaces.keys()] : [id]).flatMap((one) => partIn(root, shard, one) ?? []);
-
-const KEYSPACE_PARTS: PartsQuery = shardQuery(
-  "KeyspaceParts",
-  uint,
-  list(struct<Omit<KeyspacePart, "lastPartition">>(PART_FIELDS)),
-  partsIn,
-);
-
-const NUMBERED_PARTS: PartsQuery = shardQuery(
+export const KEYSPACE_PARTS: ShardQuery<number, readonly KeyspacePart[]> = shardQuery(
   "NumberedParts",
   uint,
   list(
     struct<KeyspacePart>({
-      ...PART_FIELDS,
+      keyspaceId: uint,
+      rangeCount: uint,
+      unownedCount: uint,
+      missingCount: uint,
+      updatedRevision: uint,
       lastPartition: optional(struct<SplitId>({ prefix: text, ordinal: uint })),
     }),
   ),
-  partsIn,
+  ({ root, shard }, id) =>
+    (id === 0 ? [...shard.keyspaces.keys()] : [id]).flatMap(
+      (one) => partIn(root, shard, one) ?? [],
+    ),
 );
-
-/** The newest form of the query that every server knows. */
-export function partsQuery({ rootState }: CallHost): PartsQuery {
-  return rootState.version >= COPIES_VERSION ? NUMBERED_PARTS : KEYSPACE_PARTS;
-}
 
 export const KEYSPACE_USE: ShardQuery<number, KeyspaceUse> = shardQuery(
   "KeyspaceUse",
@@ -105,7 +86,7 @@ export async function partsOf(
   if (group === undefined) return ok([]);
   const shard = isElsewhere(groups, group) ? undefined : groups.shards.get(group);
   if (shard === undefined || spans.length > 1 || split?.keyspaceId === keyspaceId) {
-    const asked = { query: partsQuery(groups), question: keyspaceId, keyspaceId };
+    const asked = { query: KEYSPACE_PARTS, question: keyspaceId, keyspaceId };
     const survey = await surveyShards(groups, asked, context);
     return survey.ok ? ok(survey.value.parts.flat()) : survey;
   }

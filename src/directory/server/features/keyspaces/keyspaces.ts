@@ -3,11 +3,7 @@
  * finished by the root's leader (duties.ts).
  */
 
-import {
-  COPIES_VERSION,
-  DURABILITY_VERSION,
-  KEYSPACE_FIELDS_VERSION,
-} from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import {
@@ -16,8 +12,6 @@ import {
   type OptionalSettings,
   withDefaultMinimum,
 } from "../../../../common/base/keyspace-settings.ts";
-import type { CreateKeyspace, UpdateKeyspace } from "../../../machine/root/keyspace-commands.ts";
-import { inReleasedForm } from "../../../machine/root/released-keyspaces.ts";
 import { policyOf } from "../../../machine/root/state.ts";
 import type { StoredSettings } from "../../../machine/root/types.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -38,7 +32,7 @@ import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
-import { type KeyspacePart, partsOf, partsQuery } from "./keyspace-parts.ts";
+import { KEYSPACE_PARTS, type KeyspacePart, partsOf } from "./keyspace-parts.ts";
 import { toKeyspaceRecord } from "./keyspace-record.ts";
 import { refuseChangedMinimum, refuseNewMinimum } from "./min-in-sync.ts";
 import { missingAmong } from "./missing-names.ts";
@@ -69,17 +63,16 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
   }
   const fields = { ...toStored(chosenSettings(withDefaultMinimum(request))), splitKeys };
   // With two replicas, a minimum of 1 that was stated must differ from one that 0.6.0 assumed.
-  if (request.replicas === 2 && groups.rootState.version >= COPIES_VERSION)
-    fields.minInSync = request.minInSync;
+  if (request.replicas === 2) fields.minInSync = request.minInSync;
   const unfit = await refuseNewMinimum(groups, withDefaultMinimum(request), context);
   if (unfit !== undefined) return failed(unfit);
   const dead = shardsInUse(groups.rootState).filter((shard) => lacksQuorum(groups, shard));
   const options = {
-    avoided: dead.length > 0 && groups.rootState.version >= COPIES_VERSION ? dead : undefined,
+    avoided: dead.length > 0 ? dead : undefined,
     shard: request.shard,
     fields,
   };
-  const command = inFormOf(groups, { kind: "createKeyspace", settings, group, ...options });
+  const command = { kind: "createKeyspace", settings, group, ...options } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
@@ -122,8 +115,7 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   const tenants = hasTenants(given) ? { tenantSeparator: "", tenantFields: 0 } : undefined;
   const fields = { ...tenants, ...given, ...policy };
   const terms = { leaseDurationMs, renewIntervalMs };
-  const update = { kind: "updateKeyspace", keyspaceId, ...terms, fields, defersMinimum } as const;
-  const command = inFormOf(groups, update);
+  const command = { kind: "updateKeyspace", keyspaceId, ...terms, fields, defersMinimum } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;
@@ -157,19 +149,11 @@ function toStored({ requiredLabels, ...others }: OptionalSettings): StoredSettin
   return { ...others, requiredLabels: requiredLabels && toLabels(requiredLabels) };
 }
 
-/** The command in a form that every server of the cluster can read. */
-function inFormOf(
-  { rootState }: Serving,
-  command: CreateKeyspace | UpdateKeyspace,
-): CreateKeyspace | UpdateKeyspace {
-  return rootState.version < KEYSPACE_FIELDS_VERSION ? inReleasedForm(command) : command;
-}
-
 export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, context) => {
   const { allowPartial, names = [], skipCounts } = request;
   const unread = skipCounts ? await readBarrier(groups.root, context) : undefined;
   if (unread !== undefined) return failed(unread);
-  const asked = { query: partsQuery(groups), question: 0, allowPartial };
+  const asked = { query: KEYSPACE_PARTS, question: 0, allowPartial };
   const survey = skipCounts ? undefined : await surveyShards(groups, asked, context);
   if (survey?.ok === false) return survey;
   const missing = request.checkNames && (await missingAmong(groups, request.checkNames, context));

@@ -1,6 +1,6 @@
 /**
- * Whether a keyspace can have a minimum of in-sync copies. A storage node before 0.3.0, or one
- * without a mover, would acknowledge writes with fewer (law 38).
+ * Whether a keyspace can have a minimum of in-sync copies. A storage node without a mover, or
+ * with another protocol, would acknowledge writes with fewer (law 38).
  */
 
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
@@ -123,7 +123,7 @@ export async function refuseUnfitNodes(
     return refusal("TRANSIENT", message, { metadata, retryAfterMs: RETRY_MS });
   }
   const how = {
-    oldNode: "with a release before 0.3.0; upgrade or stop it first",
+    oldNode: "with an unsupported replication protocol; upgrade or stop it first",
     noMover: "without a mover; restart it with one",
     ownTool: "on Heartbeat, where nodes keep no replicas; use library nodes for this keyspace",
   }[cause];

@@ -3,7 +3,6 @@
  * the terms of its latest deletions. Of an earlier one it is unknown whether it left data behind.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, list, struct, text } from "../../../../common/base/codec.ts";
 import { ok } from "../../../../common/base/result.ts";
 import type { ListKeyspacesAnswer } from "../../../../common/wire/api.ts";
@@ -38,7 +37,6 @@ export async function missingAmong(
 ): Answered<Pick<ListKeyspacesAnswer, "deletedWithoutData" | "missingNames">> {
   const missingNames = names.filter((name) => !groups.rootState.keyspaceIds.has(name));
   if (missingNames.length === 0) return ok({});
-  if (groups.rootState.version < GROWTH_VERSION) return ok({ missingNames });
   const parts = await queryShards(groups, NAME_USES, missingNames, context);
   if (!parts.ok) return parts;
   const uses = parts.value.flat();

@@ -4,7 +4,6 @@
  */
 
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";
-import { GROWTH_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import type { RangeOutcome } from "../../../machine/shard/grants/owner-reports.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
@@ -20,7 +19,6 @@ import { hearEpochs } from "../lineage/witnesses.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
-import { refuseTooOld } from "../../calls/versions.ts";
 import type { Handler, Serving } from "../serving.ts";
 
 const UNSTATED = 0 as Revision;
@@ -45,8 +43,7 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
     return ok({ header, alreadyOpen: false, durations: [], reportEpochsFirst: true });
   }
   const { provenSince, addresses, dataUuid, readRevision } = registered.value;
-  const isUpgraded = groups.rootState.version >= PLACEMENT_VERSION;
-  const registration = isUpgraded ? { dataUuid, readRevision } : undefined;
+  const registration = { dataUuid, readRevision };
   const facts = { nodeId, incarnation, provenSince, addresses, registration };
   const command = { kind: "openSession", ...facts } as const;
   const answered = await ask(groups, request.group, "sessionOpened", { command }, context);
@@ -58,8 +55,6 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
 };
 
 export const closeSession: Handler<"closeSession"> = async (groups, { group, owner }, context) => {
-  if (groups.rootState.version < GROWTH_VERSION)
-    return failed(refuseTooOld(groups, "closing a session", GROWTH_VERSION));
   const command = { kind: "closeSession", ...owner } as const;
   const answered = await ask(groups, group, "done", { command }, context);
   return answered.ok ? ok({ header: answered.value.header }) : answered;

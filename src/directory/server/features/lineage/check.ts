@@ -4,14 +4,12 @@
  */
 
 import { generationOf, ROOT_GROUP, type Revision } from "../../../../common/base/brands.ts";
-import { FIRST_VERSION, LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { askRoot } from "../../calls/group-calls.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
-import { requireVersion } from "../../calls/versions.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Answered } from "../../peers/methods.ts";
 import { storePositionFor } from "../moves/store-positions.ts";
@@ -39,11 +37,7 @@ export const checkLineage: Handler<"checkLineage"> = async (groups, given, conte
     lineage === undefined ? epochs.length === 0 : lineage === groups.rootState.lineage;
   if (isPlain) return ok(answer(true));
   const holdings = await holdingsOf(groups, request, context);
-  if (!holdings.ok) {
-    // Servers of an older release cannot be asked, and they would admit the node themselves.
-    const isOlder = groups.rootState.version < LINEAGE_VERSION && lineage === undefined;
-    return isOlder ? failed(refusal("INVALID", holdings.error.message)) : holdings;
-  }
+  if (!holdings.ok) return holdings;
   const { isAhead, isExpected, isListed } = holdings.value;
   const isOwn =
     lineage === undefined ? ok(isListed) : await takes(groups, lineage, isExpected, context);
@@ -86,18 +80,15 @@ async function readLineage(
 ): Promise<api.Refusal | undefined> {
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return unread;
-  if (groups.rootState.version === FIRST_VERSION && groups.supportedVersion > FIRST_VERSION)
-    await requireVersion(groups, "a lineage", context);
   const root = groups.rootState;
-  if (root.lineage !== undefined || root.generation > 0 || root.version < LINEAGE_VERSION)
-    return undefined;
+  if (root.lineage !== undefined || root.generation > 0) return undefined;
   const set = await askRoot(groups, { command: ownLineage(root) }, context);
   return set.ok ? await readBarrier(groups.root, context) : set.error;
 }
 
 /**
  * Whether the cluster has this lineage. One that was restored without any takes it from a node that
- * it expects. Below version 7 it cannot record that yet, and the node asks again later.
+ * it expects.
  */
 async function takes(
   groups: Serving,
@@ -106,7 +97,6 @@ async function takes(
   context: CallContext,
 ): Answered<boolean> {
   if (groups.rootState.lineage === undefined && isExpected) {
-    if (groups.rootState.version < LINEAGE_VERSION) return ok(true);
     const set = await askRoot(groups, { command: { kind: "setLineage", lineage } }, context);
     const unread = set.ok ? await readBarrier(groups.root, context) : set.error;
     if (unread !== undefined) return failed(unread);

@@ -3,7 +3,7 @@
  * deleted since (law 57). Such a keyspace stops until the operator has chosen which data is right.
  */
 
-import { DURABILITY_VERSION, LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { commandLine, optionText } from "../../../../common/base/text/command-line.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -31,7 +31,6 @@ export async function stopForLaterKeyspaces(
   if (find().length === 0) return undefined;
   // A cluster that was restored from an older backup is about to raise its version.
   await requireVersion(groups, "a witness of a deleted keyspace", context, DURABILITY_VERSION);
-  if (groups.rootState.version < LINEAGE_VERSION) return undefined;
   const command = { kind: "noteWitnesses", witnesses: find() } as const;
   const noted = await ask(groups, shard.state.group, "done", { command }, context);
   return noted.ok ? undefined : noted.error;

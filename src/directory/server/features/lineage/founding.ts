@@ -5,7 +5,6 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, struct } from "../../../../common/base/codec.ts";
 import { expectedLineage, type SetLineage } from "../../../machine/root/lineage.ts";
 import type { RootState } from "../../../machine/root/state.ts";
@@ -33,8 +32,7 @@ export function ownLineage(root: RootState): SetLineage {
 
 /** It also gives each new generation its id. */
 export function lineageFounder(groups: Serving): Duty {
-  const lacksLineage = (): boolean =>
-    groups.rootState.lineage === undefined && groups.rootState.version >= LINEAGE_VERSION;
+  const lacksLineage = (): boolean => groups.rootState.lineage === undefined;
   let dueAtMs: number | undefined;
   const next: Duty["next"] = async (subject, schedule) => {
     if (subject === "generation") return void (await submitStep(groups.root, newGenerationId()));

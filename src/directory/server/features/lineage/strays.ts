@@ -5,7 +5,6 @@
  */
 
 import { FIRST_SHARD } from "../../../../common/base/brands.ts";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, oneOf, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
@@ -92,8 +91,6 @@ export async function noteStray(
   stray: Stray,
   context: CallContext,
 ): Promise<boolean> {
-  // An older server could not list a problem of this kind.
-  if (groups.rootState.version < LINEAGE_VERSION) return false;
   const noted = await atLeader(groups, NOTE_STRAY, stray, within(context, context.timeoutMs / 2));
   return noted.ok && noted.value;
 }

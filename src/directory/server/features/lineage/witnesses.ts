@@ -4,7 +4,6 @@
  */
 
 import { generationOf, type Revision } from "../../../../common/base/brands.ts";
-import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct } from "../../../../common/base/codec.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { ok } from "../../../../common/base/result.ts";
@@ -103,7 +102,6 @@ export async function witnessIds(
   { withOverruled }: { readonly withOverruled: boolean },
   context: CallContext,
 ): Answered<readonly string[]> {
-  if (groups.rootState.version < LINEAGE_VERSION) return ok([]);
   const parts = await queryShards(groups, WITNESSES, {}, context);
   if (!parts.ok) return parts;
   const all = parts.value.flat().filter(({ isOverruled }) => withOverruled || !isOverruled);

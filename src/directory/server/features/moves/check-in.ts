@@ -5,11 +5,7 @@
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { bytesEqual } from "../../../../common/base/bytes.ts";
-import {
-  COPIES_PROTOCOL,
-  GROWTH_VERSION,
-  OWN_TOOL_PROTOCOL,
-} from "../../../../common/base/cluster-version.ts";
+import { COPIES_PROTOCOL, OWN_TOOL_PROTOCOL } from "../../../../common/base/cluster-version.ts";
 import { encode } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NoteEmpty } from "../../../machine/shard/moves/commands.ts";
@@ -24,7 +20,7 @@ import { ask } from "../../calls/group-calls.ts";
 import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
 import { oldCopiesNoteOf } from "./losses.ts";
-import { addressOf, hasCopiesVersion, readShard, sourceOf } from "./reading.ts";
+import { addressOf, readShard, sourceOf } from "./reading.ts";
 import { storeNewsOf, storeNoteOf } from "./stores.ts";
 import { copiesRefusedBy } from "./tool-room.ts";
 
@@ -51,14 +47,14 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
     if (!noted.ok) return noted;
   }
   const { shard } = notes.length === 0 ? read.value : sourceOf(groups, group);
-  const status = hasCopiesVersion(read.value) ? statusOf(request) : undefined;
+  const status = statusOf(request);
   const deleted = [...request.deleted, ...handedOnDeletions(shard, nodeId)];
   const known = liveMover(shard, nodeId);
   const isKnown =
     known?.incarnation === incarnation &&
     known.address === address &&
     known.zone === groups.rootState.nodes.get(nodeId)?.zone;
-  if (isKnown && deleted.length === 0 && sameStatus(known, status ?? known)) {
+  if (isKnown && deleted.length === 0 && sameStatus(known, status)) {
     return ok({ header: headerOf(groups, group), ...ordersOf(shard, request, status), ...store });
   }
   const unread = isKnown ? undefined : await readBarrier(groups.root, context);
@@ -80,12 +76,11 @@ function roomOf(
   return { ...room, refused: copiesRefusedBy(shard, owner.nodeId) };
 }
 
-/** undefined: the shard has this list already, or cannot store it yet. */
+/** undefined: the shard has this list already. */
 function emptyNoteOf(
-  { root, shard }: ViewSource,
+  { shard }: ViewSource,
   { emptyRangeIds: rangeIds = [], owner }: api.CheckInRequest,
 ): NoteEmpty | undefined {
-  if (Math.max(root.version, shard.version) < GROWTH_VERSION) return undefined;
   const known = shard.moves.emptyRanges.get(owner.nodeId) ?? [];
   const isSame = known.length === rangeIds.length && known.every((id, at) => id === rangeIds[at]);
   return isSame ? undefined : { kind: "noteEmpty", ...owner, rangeIds };

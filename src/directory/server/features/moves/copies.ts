@@ -15,7 +15,7 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { toRangeRecord } from "../../calls/records.ts";
 import type { Handler } from "../serving.ts";
-import { hasCopiesVersion, readShard } from "./reading.ts";
+import { readShard } from "./reading.ts";
 
 const REFUSALS = {
   notFound: "NOT_FOUND",
@@ -50,7 +50,7 @@ export const getCopy: Handler<"getCopy"> = async (
   const isAble = isAlike && keepsMinimum(shard, record.keyspaceId, nodeId);
   const session = isAble ? moverSession(shard, nodeId) : undefined;
   const move = shard.moves.active.get(rangeId);
-  const isHandedOver = move?.moveId === copyId && movesOwner(move) && hasCopiesVersion(read.value);
+  const isHandedOver = move?.moveId === copyId && movesOwner(move);
   const isUrgent = move?.moveId === copyId && isBelowMinInSync(read.value, record);
   return ok({
     header: headerOf(groups, group),

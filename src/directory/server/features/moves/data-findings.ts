@@ -10,7 +10,6 @@ import { hasCopiesProtocol } from "../../../machine/shard/moves/in-sync.ts";
 import type { DataFindings, Finding } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
-import { hasCopiesVersion } from "./reading.ts";
 
 /** Further findings are only counted. */
 export const FINDINGS_PER_NODE = 20;
@@ -20,7 +19,6 @@ export function dataFindings(
   source: ViewSource,
   { findings = [], owner }: api.ReportHoldingsRequest,
 ): readonly DataFindings[] | undefined {
-  if (!hasCopiesVersion(source)) return undefined;
   const { shard } = source;
   const all = [
     ...findings.filter((one) => isOfShard(source, one)),

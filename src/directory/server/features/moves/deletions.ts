@@ -11,7 +11,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { addressOf } from "./reading.ts";
 
-/** A node before 0.3.0 does not tell namespaces apart, so its purges wait for its upgrade. */
+/** Purges go only to a node whose protocol tells namespaces apart. */
 export function deletionsFor(
   shard: ShardState,
   {

@@ -5,7 +5,6 @@
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { defined } from "../../../../common/base/assert.ts";
 import type { GroupId } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { liveMover, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -32,11 +31,6 @@ export async function readShard(
 
 export function sourceOf(groups: Serving, group: GroupId): ViewSource {
   return defined(groups.views.get(group), "every shard has a view")();
-}
-
-/** Either group may be the first to show it on this server. */
-export function hasCopiesVersion({ root, shard }: ViewSource): boolean {
-  return Math.max(root.version, shard.version) >= COPIES_VERSION;
 }
 
 /** undefined: the node is down, or has no mover that speaks the library's protocol. */

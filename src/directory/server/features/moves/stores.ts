@@ -3,7 +3,7 @@
  * operator's acceptance.
  */
 
-import { FOREIGN_STORE, NODE_NAMES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { FOREIGN_STORE } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -48,14 +48,14 @@ export function refuseForeignStore(
   return undefined;
 }
 
-/** undefined: the shard knows the node's store already, or cannot record it yet. */
+/** undefined: the shard knows the node's store already. */
 export function storeNoteOf(
   source: ViewSource,
   { owner, unacceptedStoreId: storeId }: api.CheckInRequest,
 ): NoteStore | undefined {
   const { root, shard } = source;
   const known = shard.moves.newStores.get(owner.nodeId);
-  if (known?.storeId === storeId || !knowsStores(source)) return undefined;
+  if (known?.storeId === storeId) return undefined;
   const isBack = storeId === undefined && liveMover(shard, owner.nodeId) === undefined;
   // No planner would grant the ranges of a manual keyspace, so they stay for `node re-onboard`.
   const retried = isBack ? automaticKeyspaces(root, shard) : [];
@@ -67,12 +67,8 @@ export function storeNewsOf(
   source: ViewSource,
   { owner, unacceptedStoreId }: api.CheckInRequest,
 ): Pick<api.CheckInAnswer, "isStoreAccepted" | "knowsStores"> {
-  if (unacceptedStoreId === undefined || !knowsStores(source)) return {};
+  if (unacceptedStoreId === undefined) return {};
   const known = source.shard.moves.newStores.get(owner.nodeId);
   const isAccepted = known?.storeId === unacceptedStoreId && known.isAccepted;
   return { knowsStores: true, isStoreAccepted: isAccepted || undefined };
-}
-
-function knowsStores({ root, shard }: ViewSource): boolean {
-  return Math.max(root.version, shard.version) >= NODE_NAMES_VERSION;
 }

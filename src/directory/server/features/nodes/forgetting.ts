@@ -8,11 +8,10 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, optional, struct, text } from "../../../../common/base/codec.ts";
 import {
   hasOperatorSetting,
-  nodesMax,
+  NODES_MAX,
   REGISTRY_BYTES_MAX,
   registryBytesOf,
 } from "../../../machine/root/nodes.ts";
@@ -91,7 +90,7 @@ class Forgetter {
     for (const { state } of shards.values()) this.#note(state.sessions.keys(), nowMs);
     const isCurrent = nowMs - (root.replica.currentAtMs ?? nowMs) < PAUSE_MS;
     if (!isCurrent) this.#wasUnavailable = true;
-    if (!root.isLeader || rootState.version < GROWTH_VERSION) return undefined;
+    if (!root.isLeader) return undefined;
     const routineMs = Math.max(this.#leftDueMs, this.#nextRoundMs);
     if (nowMs < (isFull(rootState) ? this.#nextUrgentRoundMs : routineMs)) return undefined;
     this.#nextRoundMs = this.#nextUrgentRoundMs = nowMs + PAUSE_MS;
@@ -135,8 +134,7 @@ class Forgetter {
     const chosen: Sighting[] = [];
     let bytes = rootState.registryBytes;
     for (const one of [...absent.filter(isDue), ...absent.filter((other) => !isDue(other))]) {
-      const hasRoom =
-        freeShare(rootState, rootState.nodes.size - chosen.length, bytes) >= 2 * RESERVE_SHARE;
+      const hasRoom = freeShare(rootState.nodes.size - chosen.length, bytes) >= 2 * RESERVE_SHARE;
       if (chosen.length === NODES_PER_ROUND || (!isDue(one) && (hasRoom || !needsRoom))) break;
       chosen.push(one);
       bytes -= registryBytesOf(rootState, one.nodeId);
@@ -169,12 +167,12 @@ class Forgetter {
 }
 
 export function isFull(root: RootState): boolean {
-  return freeShare(root, root.nodes.size, root.registryBytes) < RESERVE_SHARE;
+  return freeShare(root.nodes.size, root.registryBytes) < RESERVE_SHARE;
 }
 
-function freeShare(root: RootState, nodeCount: number, bytes: number): number {
+function freeShare(nodeCount: number, bytes: number): number {
   return Math.min(
-    (nodesMax(root) - nodeCount) / nodesMax(root),
+    (NODES_MAX - nodeCount) / NODES_MAX,
     (REGISTRY_BYTES_MAX - bytes) / REGISTRY_BYTES_MAX,
   );
 }

@@ -5,7 +5,6 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import { PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
 import { queryShards } from "../../calls/every-shard.ts";
 import { type Duty, everyServer, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
@@ -30,7 +29,7 @@ export function nodeExpiry(groups: Serving, afterMs: number): Duty {
       .filter(({ nodeId }) => isCurrent && present?.has(nodeId) === false);
     const since = (id: Incarnation): number => absentSinceMs.get(id) ?? nowMs;
     absentSinceMs = new Map(absent.map(({ incarnation: id }) => [id, since(id)]));
-    if (!root.isLeader || rootState.version < PLACEMENT_VERSION) return;
+    if (!root.isLeader) return;
     const due = absent.filter(({ incarnation }) => nowMs - since(incarnation) >= afterMs);
     for (const { incarnation, nodeId } of due) {
       if (!root.isLeader) return;

@@ -19,22 +19,18 @@ interface OldCopies {
 
 const NONE: OldCopies = { retired: 0, ordered: 0 };
 
-const OLD_COPIES: ShardQuery<string, OldCopies> = {
-  ...shardQuery(
-    "OldCopies",
-    text,
-    struct({ retired: uint, ordered: uint }),
-    ({ shard }, nodeId) => {
-      const { deletions, movers, retired } = shard.moves;
-      // Only a node with a mover deletes anything.
-      if (!movers.has(nodeId)) return NONE;
-      const lists = retired.toValues().filter((list) => list.some((one) => one.nodeId === nodeId));
-      return { retired: lists.length, ordered: deletions.get(nodeId)?.length ?? 0 };
-    },
-  ),
-  // A shard on a server before release 0.6.0 cannot be asked, and must not fail a drain.
-  ifUnknown: NONE,
-};
+const OLD_COPIES: ShardQuery<string, OldCopies> = shardQuery(
+  "OldCopies",
+  text,
+  struct({ retired: uint, ordered: uint }),
+  ({ shard }, nodeId) => {
+    const { deletions, movers, retired } = shard.moves;
+    // Only a node with a mover deletes anything.
+    if (!movers.has(nodeId)) return NONE;
+    const lists = retired.toValues().filter((list) => list.some((one) => one.nodeId === nodeId));
+    return { retired: lists.length, ordered: deletions.get(nodeId)?.length ?? 0 };
+  },
+);
 
 export async function countOldCopies(
   groups: Serving,

@@ -7,7 +7,6 @@ import { type Ask, isOptional } from "../../../balancer/observe/readiness/asks.t
 import { reportEveryMs } from "../../../balancer/observe/readiness/fitness.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";
 import type { IncomingAsk } from "../../../../common/wire/rpcs/readiness.ts";
@@ -37,7 +36,7 @@ export const reportReadiness: Handler<"reportReadiness"> = async (groups, report
   const offer = readiness.turns.offerTo(nodeId);
   const incoming = incomingAsks(shard, readiness.asks.incomingAt(nodeId).slice(0, ITEMS_MAX));
   const isWanted = isBusy || offer !== undefined || incoming.length > 0;
-  const mayRest = report.mayRest === true && !isWanted && source.root.version >= GROWTH_VERSION;
+  const mayRest = report.mayRest === true && !isWanted;
   const isExcused = readiness.processes.get(nodeId)?.isExcused === true;
   const routineMs = Math.max(answer.nextReportMs, isExcused ? EXCUSED_REPORT_MS : 0);
   return ok({

@@ -4,13 +4,7 @@
 
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../../common/base/brands.ts";
-import {
-  COPIES_VERSION,
-  GROWTH_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
-import { fitsRegistry } from "../../../machine/root/nodes.ts";
 import type { RegisterNode } from "../../../machine/root/registry/register-node.ts";
 import { storePositionsOf } from "../../../machine/root/registry/store-positions.ts";
 import { rebindingsOf } from "../../../machine/root/rebinding.ts";
@@ -24,15 +18,9 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import { fromLabels, toLabels } from "../../calls/records.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
-import {
-  type Phrases,
-  refuseByRoot,
-  refuseSubmit,
-  refuseSuperseded,
-} from "../../calls/refusals.ts";
+import { type Phrases, refuseSubmit, refuseSuperseded } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
-import { requireVersion } from "../../calls/versions.ts";
 import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
 import { claimKeyRules, refuseKeyRules } from "./key-rules.ts";
 import { explainRace, prepareRebinding, refuseRenaming } from "./rebinding.ts";
@@ -55,12 +43,8 @@ export const register: Handler<"register"> = async (groups, request, context) =>
   if (rootState.usesAllShards && request.severalShards !== true) {
     const message =
       `storage node ${nodeId} cannot register: the cluster uses several metadata shards, and the ` +
-      "node's library follows only one; upgrade the library";
+      "node follows only one; follow them all, and set several_shards";
     return failed(refusal("INVALID", message, { field: "several_shards" }));
-  }
-  if (rootState.version < PLACEMENT_VERSION && !fitsRegistry(rootState, command)) {
-    const full = { kind: "refused", reason: "registryFull", subject: nodeId } as const;
-    return failed(refuseByRoot(groups.errors, full, rootState.revision));
   }
   const answered = await submitRegistration(groups, request, command, context);
   if (!answered.ok) return answered;
@@ -82,7 +66,7 @@ export const register: Handler<"register"> = async (groups, request, context) =>
   });
 };
 
-/** Adds to the command what depends on the cluster's version and on the id's present binding. */
+/** Adds to the command what depends on the id's present binding. */
 async function submitRegistration(
   groups: Serving,
   request: api.RegisterRequest,
@@ -90,19 +74,14 @@ async function submitRegistration(
   context: CallContext,
 ): ReturnType<typeof askRoot> {
   const { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId } = request;
-  // A new cluster is about to leave version 1. If it stays there, the flag is dropped below.
-  if (reportsReadiness === true) await requireVersion(groups, "readiness reports", context);
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
-  if (groups.rootState.version < COPIES_VERSION)
-    return await askRoot(groups, { requestId, command: stated }, context);
   const renamed = await refuseRenaming(groups, stated, context);
   if (renamed !== undefined) return failed(renamed);
-  const hasGrowth = groups.rootState.version >= GROWTH_VERSION;
-  const isExclusive = hasGrowth && exclusiveAddress === true;
+  const isExclusive = exclusiveAddress === true;
   const taken = isExclusive ? await refuseLiveHolder(groups, stated, context) : undefined;
   if (taken !== undefined) return failed(taken);
-  const keyRules = hasGrowth ? await claimKeyRules(groups, request, context) : ok(undefined);
+  const keyRules = await claimKeyRules(groups, request, context);
   if (!keyRules.ok) return keyRules;
   const known = groups.rootState.nodes.get(stated.nodeId);
   const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
@@ -114,7 +93,7 @@ async function submitRegistration(
     ...stated,
     reportsReadiness,
     rebinding: rebinding.value,
-    member: hasGrowth && member !== "" ? member : undefined,
+    member: member || undefined,
     exclusiveAddress: isExclusive || undefined,
     keyRules: keyRules.value,
   };

@@ -4,7 +4,6 @@
  */
 
 import { automaticKeyspaces, type ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { type BarInheritance, barOf, NO_BAR } from "../../../machine/shard/grants/inheritance.ts";
 
@@ -13,7 +12,6 @@ const NODES_MAX = 1_000;
 
 /** Returns the command that is due, if one is. */
 export function nextBar({ observations, root, shard }: ViewSource): BarInheritance[] {
-  if (root.version < GROWTH_VERSION) return [];
   const crashing = observations.blame.watchedNodeIds();
   const automatic = crashing.length === 0 ? [] : automaticKeyspaces(root, shard);
   const watched = automatic.length === 0 ? [] : crashing;

@@ -1,10 +1,9 @@
 /**
  * What a shard has yet to learn from the root's registry of storage nodes: the data directories of
- * sessions that were opened before the upgrade, and which nodes were removed. And that all servers
- * support paced grants, once it has enough ranges to need them.
+ * sessions that were opened before the upgrade, and which nodes were removed. And that its grants
+ * are paced, once it has enough ranges to need them.
  */
 
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -13,8 +12,7 @@ import { SLICE_SIZE } from "../../../machine/shard/grants/pacing.ts";
 const NODES_PER_ENTRY = 1_000;
 
 export function nextRegistrySync(root: RootState, shard: ShardState): ShardCommand | undefined {
-  if (root.version < PLACEMENT_VERSION) return undefined;
-  if (root.version >= MOVES_VERSION && shard.sliceSize === undefined) {
+  if (shard.sliceSize === undefined) {
     const staged = shard.imports.toValues().reduce((sum, { draft }) => sum + draft.rowCount, 0);
     if (shard.rangesById.size + staged > SLICE_SIZE)
       return { kind: "paceGrants", sliceSize: SLICE_SIZE };

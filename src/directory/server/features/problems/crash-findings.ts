@@ -6,12 +6,9 @@ import { named, releaseText, suspicionText } from "../../../balancer/explain/cra
 import { BLAME_TUNING, crashesText } from "../../../balancer/observe/blame/suspects.ts";
 import type { ClusterView } from "../../../balancer/view/cluster.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 
 export function* crashFindings(source: ViewSource, cluster: ClusterView): Generator<Finding> {
-  // The server that gathers the findings may be of a release that lacks these kinds.
-  if (source.root.version < GROWTH_VERSION) return;
   const { cases, releaseVictimIds } = source.observations.blame;
   if (releaseVictimIds.length > 0) {
     yield { kind: "releaseSuspect", subject: "release", cause: releaseText(releaseVictimIds) };

@@ -14,21 +14,21 @@ type LowDisk = Pick<Finding, "subject" | "cause">;
  * This is a question of its own, because a server before 0.6.0 fails on a finding of a kind that it
  * does not know. Such a server does not ask it, and has no answer to it.
  */
-export const LOW_DISKS: ShardQuery<object, readonly LowDisk[]> = {
-  ...shardQuery<object, readonly LowDisk[]>(
-    "LowDisks",
-    struct({}),
-    list(struct<LowDisk>({ subject: text, cause: text })),
-    ({ nowMs, observations, shard }) => {
-      const low = shard.sessions.toValues().flatMap((session) => {
-        const room = observations.rooms.of(session, nowMs);
-        return room && isDiskLow(room) ? [{ subject: session.nodeId, cause: causeOf(room) }] : [];
-      });
-      return low.slice(0, ITEMS_MAX);
-    },
-  ),
-  ifUnknown: [],
-};
+export const LOW_DISKS: ShardQuery<object, readonly LowDisk[]> = shardQuery<
+  object,
+  readonly LowDisk[]
+>(
+  "LowDisks",
+  struct({}),
+  list(struct<LowDisk>({ subject: text, cause: text })),
+  ({ nowMs, observations, shard }) => {
+    const low = shard.sessions.toValues().flatMap((session) => {
+      const room = observations.rooms.of(session, nowMs);
+      return room && isDiskLow(room) ? [{ subject: session.nodeId, cause: causeOf(room) }] : [];
+    });
+    return low.slice(0, ITEMS_MAX);
+  },
+);
 
 function causeOf(disk: DiskSpace): string {
   return `it has ${diskSpaceText(disk)}, so it takes no new copies`;

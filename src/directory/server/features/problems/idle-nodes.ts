@@ -15,22 +15,21 @@ export interface IdleNodes {
   readonly idleIds: readonly string[];
 }
 
-/** A server before 0.6.0 fails on a finding of a new kind, so this is a question of its own. */
-export const IDLE_NODES: ShardQuery<object, readonly string[]> = {
-  ...shardQuery<object, readonly string[]>("IdleNodes", struct({}), list(text), (source) => {
-    const { runs } = source.observations.processes;
-    const idle = source.shard.sessions.toValues().filter(({ held, nodeId }) => {
-      const { isDrained, isLeaving } = nodeProfile(source.root, nodeId);
-      // A process that was drained while it ran may be about to stop.
-      const hasReturned = runs.get(nodeId)?.hasReturnedDrained === true;
-      return (
-        isDrained && !isLeaving && hasReturned && held.toValues().every(({ size }) => size === 0)
-      );
-    });
-    return idle.slice(0, ITEMS_MAX).map(({ nodeId }) => nodeId);
-  }),
-  ifUnknown: [],
-};
+export const IDLE_NODES: ShardQuery<object, readonly string[]> = shardQuery<
+  object,
+  readonly string[]
+>("IdleNodes", struct({}), list(text), (source) => {
+  const { runs } = source.observations.processes;
+  const idle = source.shard.sessions.toValues().filter(({ held, nodeId }) => {
+    const { isDrained, isLeaving } = nodeProfile(source.root, nodeId);
+    // A process that was drained while it ran may be about to stop.
+    const hasReturned = runs.get(nodeId)?.hasReturnedDrained === true;
+    return (
+      isDrained && !isLeaving && hasReturned && held.toValues().every(({ size }) => size === 0)
+    );
+  });
+  return idle.slice(0, ITEMS_MAX).map(({ nodeId }) => nodeId);
+});
 
 export function hasDrainedNode(root: RootState): boolean {
   return [...root.nodes.keys()].some((nodeId) => nodeProfile(root, nodeId).isDrained);

@@ -4,7 +4,6 @@
  */
 
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { ruleSetId, rulesText } from "../../../../common/base/key-rules.ts";
 import { ok } from "../../../../common/base/result.ts";
@@ -62,8 +61,6 @@ export const reportKeyRules: Handler<"reportKeyRules"> = async (groups, report, 
 };
 
 export function keyRuleFindings(source: ViewSource, shard: ShardGroup): Finding[] {
-  // An older server could not list a problem of this kind.
-  if (source.root.version < GROWTH_VERSION) return [];
   const stands = ({ atMs, node }: Report): boolean =>
     source.nowMs - atMs <= REPORT_LIFE_MS &&
     (node === undefined || shard.state.sessions.get(node.nodeId)?.incarnation === node.incarnation);

@@ -23,7 +23,6 @@ export const NODE_CERTIFICATES: PeerMethod<object, readonly NodeCertificate[]> =
   name: "NodeCertificates",
   ...PLAIN_QUESTION,
   framing: "held",
-  ifUnknown: [],
   codecs: binaryCodecs<object, readonly NodeCertificate[]>(
     struct({}),
     list(struct<NodeCertificate>({ nodeId: text, remainingMs: uint, isIssuer: bool })),

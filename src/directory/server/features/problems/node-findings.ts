@@ -7,12 +7,7 @@ import { secondsText } from "../../../balancer/explain/local-data.ts";
 import { nodeTroubles } from "../../../balancer/explain/troubles.ts";
 import type { ClusterView } from "../../../balancer/view/cluster.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import {
-  FOREIGN_STORE,
-  LOST_DATA,
-  LATE_NODES_VERSION,
-  NODE_NAMES_VERSION,
-} from "../../../../common/base/cluster-version.ts";
+import { FOREIGN_STORE, LOST_DATA } from "../../../../common/base/cluster-version.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machine/shard/state.ts";
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
@@ -65,7 +60,7 @@ export function nodeFindings(
     const count = session.held.toValues().reduce((sum, { size }) => sum + size, 0);
     const isSilent =
       (health === "silent" && isOverdue(source, session)) || hasMissedRenewals(source, session);
-    // A node of an earlier release leaves its session open until it expires.
+    // A node that has left may leave its session open until it expires.
     if (count === 0 && (isLeaving === true || (isSilent && isDraining))) continue;
     presentIds.push(subject);
     if (isSilent) {
@@ -104,11 +99,10 @@ export function nodeFindings(
   return { findings, presentIds };
 }
 
-/** An older server could not list a problem of this kind. */
 export function lateFleetFindings(source: ViewSource): Finding[] {
-  const { readiness, root, shard } = source;
+  const { readiness, shard } = source;
   const count = readiness?.lateness.sharedCount(source);
-  if (count === undefined || root.version < LATE_NODES_VERSION) return [];
+  if (count === undefined) return [];
   const cause = `${count} of ${shard.sessions.size} report answers that came late or not at all`;
   return [{ kind: "nodesLate", subject: String(shard.group), cause }];
 }
@@ -120,9 +114,7 @@ function remedyOf(storeError: string): string | undefined {
 
 /** Ranges whose owner joined for other keyspaces. It reads the sessions' counts, and no range. */
 export function misplacedFindings(source: ViewSource): Finding[] {
-  const { nowMs, observations, root, shard } = source;
-  // An older server could not list a problem of this kind.
-  if (root.version < NODE_NAMES_VERSION) return [];
+  const { nowMs, observations, shard } = source;
   const present = shard.sessions.toValues().flatMap(({ held, nodeId }) =>
     [...held.entries()].flatMap(([keyspaceId, { size: count }]) => {
       const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;

@@ -3,7 +3,6 @@
  * The time that it takes does not grow with the number of ranges.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { eligibleNodes } from "../../../balancer/view/rules/eligibility.ts";
 import { workingIds } from "../../../balancer/view/rules/missing-copies.ts";
 import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
@@ -51,8 +50,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
       const why = isUnreported(source, first) ? UNREPORTED : causeOf(explainFirst(first));
       yield { kind: "rangesUnowned", ...about(name), count, ...why };
     }
-    // An older server that asks for the findings has no words for this kind.
-    if (idle.has(name) && source.root.version >= GROWTH_VERSION)
+    if (idle.has(name))
       yield { kind: "keyspaceIdle", ...about(name), count, cause: "all its nodes have left" };
   }
   const copies = copiesView(source);

@@ -4,10 +4,9 @@
  */
 
 import { type GroupId, ROOT_GROUP } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { verdictOf } from "../../../../common/base/verdict.ts";
-import { nodesMax, REGISTRY_BYTES_MAX } from "../../../machine/root/nodes.ts";
+import { NODES_MAX, REGISTRY_BYTES_MAX } from "../../../machine/root/nodes.ts";
 import { nodeProfile, replicaCount, type RootState } from "../../../machine/root/state.ts";
 import {
   type ClusterHealth,
@@ -25,7 +24,7 @@ import { countdown } from "../../peers/countdown.ts";
 import { callPeer } from "../../peers/failover.ts";
 import type { Answered } from "../../peers/methods.ts";
 import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
-import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
+import { isServed, headerOf } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import { LOW_HEADROOM } from "../headroom/shortages.ts";
 import { lowMinimumFindings } from "../keyspaces/pending-minimum.ts";
@@ -93,7 +92,6 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   });
 };
 
-/** Older servers are not asked (law 37), so during an upgrade a connection counts as an answer. */
 function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]> {
   const own = measuredStatus(groups);
   const ask = async ({
@@ -111,14 +109,10 @@ function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]>
     if (answer.ok) return { ...row, status: answer.value };
     return { ...row, error: answer.error.message };
   };
-  const mayAsk = groups.rootState.version >= COPIES_VERSION;
-  const asked = own.servers.filter(
-    (one) => mayAsk || !one.reachable || one.serverId === groups.self,
-  );
-  return Promise.all(asked.map(ask));
+  return Promise.all(own.servers.map(ask));
 }
 
-/** Fails without a finding if the list already says that the shard or the root has no leader. */
+/** Fails without a finding if the list already says why the shard serves nobody. */
 async function askShard(
   groups: Serving,
   health: ClusterHealth,
@@ -127,15 +121,11 @@ async function askShard(
 ): Promise<Result<ShardAnswer, readonly Finding[]>> {
   const subject = String(group);
   const needed = health.groups.filter((one) => one.group === group || one.group === ROOT_GROUP);
+  if (!isServed(groups)) return failed([]);
   if (needed.some((one) => one.leaderServerId === undefined || one.aliveReplicas < one.quorum)) {
     return failed([]);
   }
-  const mayAsk = groups.rootState.version >= COPIES_VERSION;
-  if (!mayAsk && isElsewhere(groups, group)) {
-    const cause = `its servers cannot be asked before cluster version ${COPIES_VERSION}`;
-    return failed([{ kind: "shardUnchecked", subject, cause }]);
-  }
-  const server = mayAsk ? needed.find((one) => one.group === group)?.leaderServerId : groups.self;
+  const server = needed.find((one) => one.group === group)?.leaderServerId;
   if (server === undefined) {
     const holders = groups.holders.candidates(group).join(", ");
     const cause = `none of its servers (${holders}) answers`;
@@ -168,9 +158,9 @@ async function askShard(
 }
 
 /** Room is made ahead of time, so a registry is only full if no node can be forgotten now. */
-function registryFindings({ nodes, registryBytes, version }: RootState): Finding[] {
+function registryFindings({ nodes, registryBytes }: RootState): Finding[] {
   const hasBytes = registryBytes + REGISTRATION_BYTES <= REGISTRY_BYTES_MAX;
-  if (hasBytes && nodes.size < nodesMax({ version })) return [];
+  if (hasBytes && nodes.size < NODES_MAX) return [];
   const labels = hasBytes ? "" : " with too many labels";
   const cause = `it has ${nodes.size} nodes${labels}, and none can be forgotten now`;
   return [{ kind: "registryFull", subject: "nodes", cause }];

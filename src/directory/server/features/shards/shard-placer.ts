@@ -4,7 +4,6 @@
 
 import { planShardMove } from "./shard-servers.ts";
 import type { GroupId, ServerId } from "../../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { serversOf } from "../../../replica/host.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
 import { type Duty, rootLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
@@ -33,9 +32,9 @@ export function shardPlacer(groups: Serving, replicas: number): Duty {
   };
   const next: Duty["next"] = (_, schedule) => {
     const { facts, logger, root, rootState } = groups;
-    const { cluster, revision, shardPlacements, split, version } = rootState;
+    const { cluster, revision, shardPlacements, split } = rootState;
     const isBehind = root.replica.appliedIndex < root.replica.core.commitIndex;
-    if (cluster === undefined || version < MOVES_VERSION || isBehind) return undefined;
+    if (cluster === undefined || isBehind) return undefined;
     const move = planShardMove({
       shards: new Map(cluster.shardGroups.map((group) => [group, shardPlacements.get(group)])),
       splitting: split === undefined ? [] : [split.parent, split.child],

@@ -51,9 +51,7 @@ export const splitShard: Handler<"splitShard"> = async (
     );
   }
   if (!usesAllShards && enable !== true) {
-    const message =
-      "after the first split, storage nodes and routers of 0.1.0 are refused for good; " +
-      "upgrade them, and confirm with --yes";
+    const message = "the first split enables several shards for good; confirm with --yes";
     return failed(refusal("BOUNDS_STAY", message, { field: "enable" }));
   }
   const planned = await askRoot(groups, { command: planOf(parent.value, cut) }, context);
@@ -126,7 +124,6 @@ export const ROOT_ERRORS: Phrases<
     text: (limit) =>
       limit === String(SHARDS_MAX)
         ? `a cluster has at most ${limit} metadata shards; use another cluster`
-        : `shard ids end at ${limit}; upgrade the servers to 0.3.0, ` +
-          "or if they run it, save and restore a backup",
+        : `shard ids end at ${limit}; save and restore a backup`,
   },
 };

@@ -11,10 +11,8 @@ export function badToken(problem: string): api.Refusal {
   return refusal("INVALID", message, { field: "resume_token" });
 }
 
-export function oldLibrary(): api.Refusal {
-  const message =
-    "the watched ranges lie in several metadata shards, so the watch must set several_shards; " +
-    "upgrade the client library";
+export function oneShardOnly(): api.Refusal {
+  const message = "the watched ranges lie in several metadata shards; set several_shards";
   return refusal("DENIED", message, { field: "several_shards" });
 }
 

@@ -16,7 +16,7 @@ import { decodeToken, encodeToken, type WatchToken } from "../../../fanout/token
 import type * as api from "../../../../common/wire/api.ts";
 import type { DirectoryService, StreamContext } from "../../../../common/wire/api-services.ts";
 import { SHARDS_MAX } from "../../../../common/wire/limits.ts";
-import { badToken, oldLibrary } from "./endings.ts";
+import { badToken, oneShardOnly } from "./endings.ts";
 import { type Frame, ShardStreams } from "./shard-streams.ts";
 
 type Watch = DirectoryService["watch"];
@@ -49,7 +49,7 @@ export function coversAllShards({ group, keyspace }: api.WatchRequest): boolean 
 
 export function acrossShards(shards: Shards): Watch {
   return (request, context) => {
-    // A shard's own stream refuses a released library once the shard has split.
+    // A shard's own stream refuses a watch without `severalShards` once the shard has split.
     const isDenied = coversAllShards(request) && shards.shardsInUse().length > 1;
     const isMerged = request.group === undefined && (request.severalShards === true || isDenied);
     return isMerged ? new MergedWatch(shards, request, context) : shards.watchOne(request, context);
@@ -121,7 +121,7 @@ class MergedWatch implements AsyncIterableIterator<Frame> {
   /** The stream of each shard checks the token's cluster, generation and filter. */
   async #begin(): Promise<api.Refusal | undefined> {
     const { resumeToken, severalShards } = this.#request;
-    if (!severalShards) return oldLibrary();
+    if (!severalShards) return oneShardOnly();
     if (resumeToken === undefined) return this.#startSnapshot(false);
     const token = decodeToken(resumeToken);
     if (!token.ok) return badToken(token.error);

@@ -4,7 +4,6 @@
  */
 
 import { FIRST_SHARD, type MonotonicMs } from "../../../../common/base/brands.ts";
-import { SPARSE_PROGRESS_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../../common/wire/limits.ts";
 import { matchesParties, type WatchFilter } from "../../../fanout/filter.ts";
@@ -58,9 +57,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
     addresses: shard.addresses,
     summonedRevision: (nodeId) => shard.summons.revisionOf(nodeId),
     oldestRenewableView: (nodeId) => shard.state.sessions.get(nodeId)?.changesFloor,
-    renewalsCheckWatch: (nodeId, incarnation) =>
-      groups.rootState.version >= SPARSE_PROGRESS_VERSION &&
-      renewsOften(shard.state, nodeId, incarnation),
+    renewalsCheckWatch: (nodeId, incarnation) => renewsOften(shard.state, nodeId, incarnation),
     // A replica that was deleted ends its watches at once.
     currentAtMs: () =>
       groups.shards.get(access.group) === shard

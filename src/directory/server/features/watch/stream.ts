@@ -20,7 +20,7 @@ import {
   draining,
   shardsChanged,
   tooManySnapshots,
-  oldLibrary,
+  oneShardOnly,
 } from "./endings.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import { coversAllShards } from "./merged-watch.ts";
@@ -126,7 +126,7 @@ async function* frames<R extends Watched>(
     for await (const frame of changes(options, started.value, news)) {
       // An owner that passed a split unaware would extend leases that this shard no longer renews.
       if (!request.severalShards && noticesAfter(started.value).length > 0) {
-        yield failed(oldLibrary());
+        yield failed(oneShardOnly());
         return;
       }
       if (coversAllShards(request) && (options.shardsInUse?.().length ?? 1) > 1) {

@@ -37,7 +37,7 @@ export interface PeerAnswer {
   readonly server: ServerId;
   readonly askedMs: number;
   readonly answeredMs: number;
-  /** undefined: the peer is of an older release, or takes no part. */
+  /** undefined: the peer takes no part. */
   readonly report: PaceReport | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
  * The forms in which cluster versions 1 to 6 store a keyspace's optional fields: in groups, with a
- * command form and a snapshot table for each. They are read for good, and are written until the
- * cluster reaches version 7. Nothing is ever added here.
+ * command form and a snapshot table for each. They are read for good, and the tables are written
+ * until the cluster reaches version 7. Nothing is ever added here.
  */
 
 import type { GroupId, Revision } from "../../../common/base/brands.ts";
@@ -26,10 +26,12 @@ import {
   uint,
 } from "../../../common/base/codec.ts";
 import { KEYSPACE_SETTINGS, SETTING_NAMES } from "../../../common/base/keyspace-settings.ts";
-import { type Table, table } from "../common/snapshot/table.ts";
-import type { Copies, CreateKeyspace, Profile, UpdateKeyspace } from "./keyspace-commands.ts";
-import { policyOf, type RootState } from "./state.ts";
+import { lastOf, type Table, table } from "../common/snapshot/table.ts";
+import type { Copies, CreateKeyspace, Profile, UpdateKeyspace } from "../root/keyspace-commands.ts";
+import { policyOf, type RootState } from "../root/state.ts";
 import {
+  type KeyspaceHead,
+  keyspaceHeadCodec,
   BALANCE_MEASURES,
   type Balancing,
   type KeyspaceFields,
@@ -37,7 +39,7 @@ import {
   keyspaceSettingsCodec,
   labelCodec,
   type PlacementPolicy,
-} from "./types.ts";
+} from "../root/types.ts";
 
 const policy = struct<PlacementPolicy>({
   placement: oneOf(["manual", "auto"]),
@@ -128,7 +130,10 @@ export function fieldsOf(command: CreateKeyspace | UpdateKeyspace): KeyspaceFiel
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
-/** The command as release 0.5.0 would propose it. One with a later setting is returned as it is. */
+/**
+ * The command in the form of version 6, unless it has a later setting. A request's digest is taken
+ * of this form, and snapshots store those digests.
+ */
 export function inReleasedForm<Command extends CreateKeyspace | UpdateKeyspace>(
   command: Command,
 ): Command {
@@ -189,8 +194,46 @@ export const RELEASED_TABLES: readonly Table<RootState>[] = [
   }),
 ];
 
+type StoredHead =
+  | { readonly kind: "keyspace"; readonly keyspace: KeyspaceHead }
+  /** Follows a keyspace whose lease terms were changed. */
+  | { readonly kind: "update"; readonly revision: Revision };
+
+type Load = (state: RootState, keyspace: KeyspaceRecord) => string | undefined;
+
+/** What every keyspace has. The other tables add to it. */
+export function headsTable(load: { readonly add: Load; readonly put: Load }): Table<RootState> {
+  return table<RootState, StoredHead>({
+    position: 3,
+    records: {
+      keyspace: {
+        tag: 2,
+        after: ["start", "keyspace", "update"],
+        fields: struct({ keyspace: keyspaceHeadCodec }),
+      },
+      update: {
+        tag: 8,
+        after: ["keyspace"],
+        fields: struct({ revision: brandedUint<Revision>() }),
+      },
+    },
+    cut: (state) =>
+      releasedKeyspaces(state).flatMap((keyspace): StoredHead[] => {
+        const revision = keyspace.updatedRevision;
+        const stored = { kind: "keyspace", keyspace } as const;
+        return revision === undefined ? [stored] : [stored, { kind: "update", revision }];
+      }),
+    load: (state) => ({
+      take: (stored) =>
+        stored.kind === "keyspace"
+          ? load.add(state, stored.keyspace)
+          : load.put(state, { ...lastOf(state.keyspaces), updatedRevision: stored.revision }),
+    }),
+  });
+}
+
 /** The keyspaces that a snapshot stores in the released tables. */
-export function releasedKeyspaces(state: RootState): readonly KeyspaceRecord[] {
+function releasedKeyspaces(state: RootState): readonly KeyspaceRecord[] {
   return state.version < KEYSPACE_FIELDS_VERSION ? state.keyspaces.toValues() : [];
 }
 

@@ -1,4 +1,0 @@
-// An upgrade of servers and `cadastre/level` nodes from release 0.4.0.
-import { testLevelUpgrade } from "./level-upgrade.ts";
-
-await testLevelUpgrade("0.4.0");

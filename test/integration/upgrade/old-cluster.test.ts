@@ -1,0 +1,119 @@
+// Servers of this release meet a cluster of 0.6.0 that is held at version 6. The tests are the
+// steps of one upgrade and run in order.
+import { cp, rm } from "node:fs/promises";
+import { beforeAll, expect, test } from "vitest";
+import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
+import type { StatusJson } from "../../../src/directory/admin/status-json.ts";
+import { BINARY, releasedBuild } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+
+const IDS = [1, 2, 3];
+const OLD = (await releasedBuild("0.6.0")).binary;
+const STEP = /reach version 7 under release 0\.6\.0, .* or stop all servers/;
+let next = { binary: OLD, hold: "6" };
+const cluster = await RealCluster.prepare(
+  3,
+  {},
+  { binaryOf: () => next.binary, envOf: () => ({ CADASTRE_MAX_CLUSTER_VERSION: next.hold }) },
+);
+const oldCli = new Verbs(OLD, cluster.endpoints);
+const savedDir = (id: number): string => `${cluster.dataDir(id)}-at-6`;
+
+async function startAll(binary: string, hold: string, ids = IDS): Promise<void> {
+  next = { binary, hold };
+  await Promise.all(ids.map((id) => cluster.startServer(id)));
+  await cluster.waitReady(ids);
+}
+
+async function stopAll(): Promise<void> {
+  await Promise.all(IDS.filter((id) => cluster.isRunning(id)).map((id) => cluster.terminate(id)));
+}
+
+async function putBack(...ids: number[]): Promise<void> {
+  for (const id of ids) {
+    await rm(cluster.dataDir(id), { recursive: true });
+    await cp(savedDir(id), cluster.dataDir(id), { recursive: true });
+  }
+}
+
+function untilVersion(version: number, ids = IDS): Promise<void> {
+  return until(async () => {
+    const seen = await Promise.all(ids.map((id) => cluster.metric(id, "cadastre_cluster_version")));
+    return seen.every((one) => one === version);
+  }, WAIT_MS);
+}
+
+/** The terms and log ends of server 3, which the old release reports while it has no peer. */
+async function storedOnThree(): Promise<unknown> {
+  next = { binary: OLD, hold: "6" };
+  await cluster.startServer(3);
+  let status: StatusJson | undefined;
+  await until(async () => (status = await cluster.status<StatusJson>(3)) !== undefined, WAIT_MS);
+  await cluster.terminate(3);
+  return status?.groups.map(({ lastIndex, term }) => ({ lastIndex, term }));
+}
+
+beforeAll(async () => {
+  await startAll(OLD, "6");
+  await untilVersion(6);
+  await oldCli.must("keyspace create kept");
+  await stopAll();
+  for (const id of IDS) await cp(cluster.dataDir(id), savedDir(id), { recursive: true });
+});
+
+test.each([
+  ["6", "maxClusterVersion holds this server at 6"],
+  ["", "runs an older release in a cluster below it"],
+  ["7", "runs an older release in a cluster below it"],
+])("with the hold '%s', a new server exits without a write or a vote", async (hold, obstacle) => {
+  const before = await storedOnThree();
+  await startAll(OLD, "6", [1, 2]);
+  await oldCli.must(`keyspace create missed${hold}`);
+  const env = { CADASTRE_MAX_CLUSTER_VERSION: hold };
+  const server = start(BINARY, ["serve", "--config", `${cluster.dataDir(3)}.yaml`], { env });
+  expect(await server.ended).toMatchObject({ code: 1 });
+  const lastLine = server.stderr().trim().split("\n").at(-1);
+  expect(lastLine).toContain(obstacle);
+  expect(lastLine).toMatch(STEP);
+  await stopAll();
+  expect(await storedOnThree()).toEqual(before);
+});
+
+test("a server that was down while the version rose catches up with this release", async () => {
+  await startAll(OLD, "");
+  await untilVersion(7);
+  await stopAll();
+  // It has answered the leader's question, and was gone before the entry reached it.
+  await putBack(3);
+  await startAll(OLD, "", [1, 2]);
+  await startAll(BINARY, "", [3]);
+  await untilVersion(7);
+  expect(await new Verbs(BINARY, cluster.endpoints.slice(2)).must("keyspace list")).toContain(
+    "kept",
+  );
+  await stopAll();
+});
+
+test("with a lost member, the others serve nobody until it is removed", async () => {
+  await putBack(...IDS);
+  await startAll(BINARY, "", [1, 2]);
+  const cli = new Verbs(BINARY, cluster.endpoints.slice(0, 2));
+  const [status, listing] = await Promise.all([cli.run("status"), cli.run("keyspace list")]);
+  expect(status.exit).toBe(7);
+  expect(status.stdout).toContain("the cluster is below version 7, and serves nobody");
+  expect(listing.stderr).toMatch(/is at version 6, .* `cadastre cluster remove`/);
+  await cli.must("cluster remove 3");
+  await untilVersion(SUPPORTED_VERSION, [1, 2]);
+  expect(await cli.must("keyspace list")).toContain("kept");
+  await stopAll();
+});
+
+test("all servers that start with this release together raise the version", async () => {
+  await putBack(...IDS);
+  await startAll(BINARY, "");
+  await untilVersion(SUPPORTED_VERSION);
+  expect(await cluster.verbs.must("keyspace list")).toContain("kept");
+});
