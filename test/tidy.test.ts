@@ -86,7 +86,7 @@ test("common imports no other part, and the library imports only common", () => 
 });
 
 test("only the tables of commands and snapshots import the machines' past", () => {
-  const importers = typed.filter(({ text }) => /from "[./]+(machine\/)?past\//.test(text));
+  const importers = typed.filter(({ text }) => text.includes("/past/"));
   const isTable = /^src\/directory\/machine\/[^]*(\btable<|mapTable|\bcommands: \{)/;
   expect(importers.length).toBeGreaterThan(0);
   expect(

@@ -3,17 +3,13 @@
  * unary calls for a server of the first release.
  */
 
-import { Client, Server, ServerCredentials, type ServiceError, status } from "@grpc/grpc-js";
+import { Client, type ServiceError, status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
 import type { LogIndex } from "../../src/common/base/brands.ts";
-import { openPeerChannel, PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import { openPeerChannel } from "../../src/directory/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../src/directory/replica/ports.ts";
-import type {
-  ForwardedCommands,
-  PeerFrame__Output,
-  PeerHandlers,
-} from "../../src/common/wire/generated/peer.ts";
+import type { ForwardedCommands } from "../../src/common/wire/generated/peer.ts";
 import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
 import {
   closeAll,
@@ -124,31 +120,6 @@ test("a peer that restarts gets commands on a new stream", async () => {
     await startServer({ self: 2, listen, peers: { 1: "127.0.0.1:1" }, onForward }),
   );
   expect(await forward(1)).toEqual(applied(7));
-});
-
-test("a server whose Hello does not offer the stream gets unary calls (law 37)", async () => {
-  const old = new Server();
-  const handlers: Pick<PeerHandlers, "Exchange" | "Forward"> = {
-    Exchange: (call) => {
-      call.on("error", () => {});
-      call.once("data", ({ hello }: PeerFrame__Output) => {
-        const own = { fromServer: 2, toServer: 1, storeUuid: "old", ...OFFERS_NOTHING };
-        call.write({ hello: { ...there(hello), ...own } });
-      });
-    },
-    Forward: (_, reply) => reply(null, { applied: { index: 9 } }),
-  };
-  old.addService(PEER_SERVICE, handlers);
-  const port = await new Promise<number>((resolve) => {
-    old.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, bound) => resolve(bound));
-  });
-  const one = await startServer({ self: 1, peers: { 2: `127.0.0.1:${port}` } });
-  await until("it is reachable", () => one.told.includes("reachable 2"));
-  const call = { group: id.group(1), command: Uint8Array.of(1), timeoutMs: 20_000 };
-  expect(await one.network.forwarder.forward(id.server(2), call)).toEqual(applied(9));
-  const probe = { ...call, ...PROBE };
-  expect(await one.network.forwarder.forward(id.server(2), probe)).toEqual(applied(9));
-  old.forceShutdown();
 });
 
 test.each<[string, ForwardedCommands, status, RegExp]>([

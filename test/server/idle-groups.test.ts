@@ -145,7 +145,8 @@ async function startLeaderOfAll(): Promise<{ leader: Server; follower: Server }>
 /** One tick of the leader, until all that follows from it has come back. */
 async function tickOnce(leader: Server, follower: Server): Promise<void> {
   const before = leader.stats().messagesReceived;
-  leader.core.tick();
+  // Without leave to skip heartbeats, every group has one in every tick.
+  leader.core.host.tick();
   await until("every group has an answer", () => {
     return leader.stats().messagesReceived >= before + GROUPS;
   });

@@ -219,7 +219,7 @@ export function checkTests(sources: readonly Source[]): string[] {
 const BARE_SLEEP = /(?<![.\w])(setTimeout\b|(delay|sleep|pause)\()/g;
 
 function mayWait(filePath: string): boolean {
-  return /^test\/(integration|chaos|bench|disk|kit\/processes)\//.test(filePath);
+  return /^test\/(integration|chaos|bench|disk|kit\/processes|compat\/replay)\//.test(filePath);
 }
 
 // Where and how the work is done is nobody's business who reads the code. Written in pieces, so

@@ -123,6 +123,14 @@ async function screenWith(inactiveCount: number, abstention: Abstention): Promis
       })),
       abstention: serverId > 3 - inactiveCount ? abstention : undefined,
     });
+    const verdict = {
+      header: STATUS.header,
+      verdict: "healthy",
+      problems: [],
+      nodes: [],
+      groups: [],
+    };
+    fake.services.directory.getVerdict = () => Promise.resolve(ok(verdict));
     return [grpcAddress, fake.services] as const;
   });
   const world = { servers: Object.fromEntries(running), endpoints: ["s1:1"] };

@@ -4,7 +4,7 @@
 
 export const VERDICTS = ["healthy", "degraded", "noLeader", "noQuorum"] as const;
 
-/** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, but does not serve. */
+/** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, but cannot serve. */
 export type Verdict = (typeof VERDICTS)[number];
 
 /** A quarantined server has the released kind `serverDown`. Its summary ends with these words. */

@@ -197,14 +197,16 @@ function* groupFindings(
   }
 }
 
-/** The root's leader knows the version. One that has applied only its noop is founding a cluster. */
+/** A leader of an earlier release still serves. One with only a noop is founding a cluster. */
 function versionFindings(
   parts: readonly ClusterStatus[],
   groups: readonly GroupHealth[],
 ): Finding[] {
   const leader = parts.find(({ header }) => header.serverId === groups[0]?.leaderServerId);
   const version = Math.max(...parts.map((one) => one.clusterVersion ?? FIRST_VERSION));
-  if (version >= SERVED_VERSION || (leader?.header.revision ?? 0) <= 1) return [];
+  const { header, supportedVersion = 0 } = leader ?? {};
+  const refuses = supportedVersion > SERVED_VERSION && (header?.revision ?? 0) > 1;
+  if (version >= SERVED_VERSION || !refuses) return [];
   const cause = `it is at version ${version}, which rises only when every server answers`;
   return [{ kind: "clusterTooOld", subject: "0", cause }];
 }

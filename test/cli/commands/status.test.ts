@@ -10,6 +10,9 @@ function demo(): FakeDirectory {
   fake.addKeyspace("demo", ["g"]);
   fake.addNode("n1");
   fake.addNode("n2", { sessionOpen: false });
+  const verdict = { verdict: "healthy", problems: [], nodes: [], groups: [] };
+  fake.services.directory.getVerdict = () =>
+    Promise.resolve(ok({ ...verdict, header: fake.header() }));
   return fake;
 }
 
@@ -141,25 +144,20 @@ test("JSON has every part, and null for what is not known", async () => {
   expect(dead.json()).toMatchObject({ verdict: "noQuorum", keyspaces: null, clusterId: null });
 });
 
-function atVersion(clusterVersion: number): FakeDirectory {
-  const fake = demo();
-  fake.services.cluster.getStatus = () => Promise.resolve(ok({ ...fake.status(), clusterVersion }));
-  return fake;
-}
-
 test.each([
   ["1", 0],
   ["2", 7],
 ])("a server's word on shard %s counts only if no replica answers", async (subject, exit) => {
-  const fake = atVersion(4);
+  const fake = demo();
   const problems = problemsOf([{ kind: "noQuorum", subject, cause: "none answers" }]);
   const answer = { header: fake.header(), verdict: "noQuorum", problems, nodes: [], groups: [] };
   fake.services.directory.getVerdict = () => Promise.resolve(ok(answer));
   expect(await runVerb(fake, ["status"])).toMatchObject({ exit });
 });
 
-test.each([3, 4])("without a list at version %i, keyspaces show the problems", async (version) => {
-  const fake = atVersion(version);
+test("without a list, keyspaces show the problems", async () => {
+  const fake = demo();
+  fake.services.directory.getVerdict = new FakeDirectory().services.directory.getVerdict;
   const { listKeyspaces } = fake.services.keyspaces;
   fake.services.keyspaces.listKeyspaces = async (request, context) => {
     const page = await listKeyspaces(request, context);
@@ -172,5 +170,5 @@ test.each([3, 4])("without a list at version %i, keyspaces show the problems", a
   };
   const { out } = await runVerb(fake, ["status"]);
   expect(out).toMatch(/^degraded.*\n.*\n(server 1 .*\n.*\n)?keyspace demo: 1 of 4 copies missing/);
-  expect(out.includes("did not list the cluster's problems")).toBe(version === 4);
+  expect(out).toContain("did not list the cluster's problems");
 });

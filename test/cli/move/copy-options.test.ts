@@ -97,7 +97,7 @@ test("one command goes from one copy to three, and sets the minimum once they ar
   await operator.wait(3_000);
   const grown = await operator.run("keyspace update kv --replicas 3 --min-in-sync 2");
   expect(grown.stdout).toContain("3 replicas, at least 2 in sync");
-  expect(grown.stderr).toMatch(/before 0\.4\.0[^]*runAll[^]*Missing copies/);
+  expect(grown.stderr).toMatch(/runAll[^]*Missing copies/);
   expect((await movers.layout()).join(" ")).toMatch(/^.:abc .:abc$/);
   const refused = await operator.run("keyspace update kv --replicas 1");
   expect(failureOf(refused, 2)).toContain("below the keyspace's --min-in-sync 2");

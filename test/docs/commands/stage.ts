@@ -18,6 +18,7 @@ import { VirtualClients } from "../../kit/virtual/clients.ts";
 import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { wordsOf } from "./lines.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 
 /** A watch runs for longer than a lease, so that it sees a dead node's ranges expire. */
 const WATCH_MS = 15_000;
@@ -80,6 +81,8 @@ export class Stage {
   }
 
   async join(id: string): Promise<void> {
+    // With a leader, the session opens at once.
+    await this.placed.cluster.leader(SHARD);
     const node = await this.placed.join(id, { mover: new MemoryStore(), labels: { disk: "ssd" } });
     // One scene grants a node a range whose data it lacks.
     node.on("warning", () => {});

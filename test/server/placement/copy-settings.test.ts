@@ -82,7 +82,7 @@ test("each setting changes by itself, and nodes learn of a new minimum", async (
 test("a minimum is rejected while an old node serves, and one that comes later is not fed", async () => {
   const { copy, scene } = await replicated();
   await scene.checkIn("b", OLD);
-  const text = "with a release before 0.3.0";
+  const text = "with an unsupported replication protocol";
   await expect(scene.update({ minInSync: 2 })).rejects.toThrow(`node b serves kv ${text}`);
   await expect(scene.create({ ...LOCAL, minInSync: 2 }, "new")).rejects.toThrow(text);
   await scene.checkIn("b");

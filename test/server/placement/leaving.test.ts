@@ -174,7 +174,7 @@ test("the registry counts as full from 99% of its nodes or its bytes", () => {
   const isFullAt = (size: number, registryBytes: number): boolean =>
     isFull({ nodes: { size }, registryBytes } as RootState);
   const bytes = Math.floor(0.99 * REGISTRY_BYTES_MAX);
-  expect([isFullAt(9_900, bytes), isFullAt(9_901, 0), isFullAt(0, bytes + 1)]).toEqual([
+  expect([isFullAt(24_750, bytes), isFullAt(24_751, 0), isFullAt(0, bytes + 1)]).toEqual([
     false,
     true,
     true,

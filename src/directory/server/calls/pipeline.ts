@@ -18,9 +18,9 @@ import { isServed } from "../groups/cluster-groups.ts";
 /** A call from a client passes all three lists. A stream passes only `refuseStream`. */
 const FROM_CLIENT: readonly Stage[] = [meter, refuseWhileInactive];
 /** A call that a handler makes for a part of its answer enters here. */
-const FROM_HANDLER: readonly Stage[] = [relayToHolder];
+const FROM_HANDLER: readonly Stage[] = [awaitVersion, relayToHolder];
 /** A call that another server has relayed enters here, so it cannot be relayed in a circle. */
-const FROM_PEER: readonly Stage[] = [requireReplica, awaitVersion, askLeader, followSplit];
+const FROM_PEER: readonly Stage[] = [awaitVersion, requireReplica, askLeader, followSplit];
 
 /** `handlers` has one function for each RPC, under the RPC's name. It takes `host` first. */
 export function composePipelines(

@@ -1,7 +1,7 @@
 /**
  * The cluster version (law 37): asking servers which they support, and rejecting calls until
- * the cluster has the version that they need. A server with `maxClusterVersion` answers as if it supported
- * no more, so a leader of any release keeps to it (decision 0035).
+ * the cluster has the version that they need. A server with `maxClusterVersion` answers as if it
+ * supported no more, so a leader of any release keeps to it (decision 0035).
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";
@@ -23,6 +23,7 @@ import { callPeer } from "../peers/failover.ts";
 import { binaryCodecs, peerMethod, PLAIN_QUESTION } from "../peers/methods.ts";
 import type { Stage } from "./call-host.ts";
 import { readBarrier } from "./read-barrier.ts";
+import { countdown } from "../peers/countdown.ts";
 
 const VERSION_CALL = { timeoutMs: 1_000 };
 const SUPPORTED = peerMethod({
@@ -85,16 +86,18 @@ const ALWAYS_ANSWERED: ReadonlySet<string> = new Set([
   "recover",
 ]);
 
-/** Lets a call pass once the cluster has the version that its request needs. */
+/**
+ * Lets a call pass once the cluster has the version that its request needs. It comes before the
+ * stages that look for a replica, because a starting server learns of its shards meanwhile.
+ */
 export const awaitVersion: Stage = (next, { method, row: { needs } }, host) => {
   if (ALWAYS_ANSWERED.has(method)) return next;
   return (request, context) => {
     const need = needs?.(request as object);
     if (host.rootState.version >= (need?.[0] ?? SERVED_VERSION)) return next(request, context);
-    const refused = need
-      ? requireVersion(host, need[1], context, need[0])
-      : requireServed(host, context);
-    return refused.then((why) => (why === undefined ? next(request, context) : failed(why)));
+    const left = countdown(host, context);
+    const refused = need ? requireVersion(host, need[1], left, need[0]) : requireServed(host, left);
+    return refused.then((why) => (why === undefined ? next(request, left) : failed(why)));
   };
 };
 

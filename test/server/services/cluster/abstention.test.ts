@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { ok } from "../../../../src/common/base/result.ts";
 import {
-  endWhileInactive,
+  endWhenRefused,
+  refuseIfInactive,
   refuseWhileInactive,
 } from "../../../../src/directory/server/calls/abstention.ts";
 import type { Abstention } from "../../../../src/common/wire/api.ts";
@@ -50,7 +51,7 @@ function gated(abstention: () => Abstention | undefined) {
     const next = methodOf(named.services, rpc);
     return rpc.row.kind === "unary"
       ? refuseWhileInactive(next, rpc, { abstention })
-      : endWhileInactive(next, { abstention });
+      : endWhenRefused(next, () => refuseIfInactive({ abstention }));
   });
   return { ...named, services };
 }

@@ -117,15 +117,15 @@ test("commands that wait for a dead shard do not count as overload", async () =>
   expect(serving.proposalDelayMs()).toBe(2_000);
 });
 
-test("a server that returns does not deny a shard that it has yet to hear of", async () => {
+test("a server that returns lets a holder answer for a shard that it has yet to hear of", async () => {
   const outage = await Outage.start(DEAD);
   const { cluster } = outage;
   const { group, owner } = await outage.range("kv", "position");
-  cluster.cutOff(5 as ServerId);
   cluster.restart(5 as ServerId);
   const report = { owner: there(owner), group, marks: [], isLast: true };
-  const answer = await cluster.result(cluster.at(5).ownership.reportEpochs(report, WAIT));
-  expect(answer).toMatchObject({ error: { reason: "TRANSIENT" } });
+  const { header } = await cluster.answer(cluster.at(5).ownership.reportEpochs(report, WAIT));
+  // Its own placeholder of the shard is at revision 0.
+  expect([header.group, header.revision > 0]).toEqual([group, true]);
 });
 
 test("a worker gets its partition numbers, and a new keyspace avoids the dead shard", async () => {
