@@ -56,7 +56,8 @@ export function storeNoteOf(
   const { root, shard } = source;
   const known = shard.moves.newStores.get(owner.nodeId);
   if (known?.storeId === storeId) return undefined;
-  const isBack = storeId === undefined && liveMover(shard, owner.nodeId) === undefined;
+  const isBack =
+    storeId === undefined && liveMover(shard, owner.nodeId)?.incarnation !== owner.incarnation;
   // No planner would grant the ranges of a manual keyspace, so they stay for `node re-onboard`.
   const retried = isBack ? automaticKeyspaces(root, shard) : [];
   const retryKeyspaceIds = retried.map(({ terms }) => terms.keyspaceId);
