@@ -8,7 +8,6 @@ import { Prng } from "../../src/common/base/prng.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { KeyspaceOptions } from "../../src/index.ts";
 import { exchange } from "../../src/library/replication/exchange.ts";
-import { REPLY, toFrame, UNKNOWN_REQUEST } from "../../src/library/replication/messages.ts";
 import { MoverWorld, SILENCE, textOf } from "../mover/world.ts";
 import {
   beforeEachRequest,
@@ -153,14 +152,6 @@ const FAILURES: [string, (world: MoverWorld) => unknown, RegExp][] = [
     /the keys .*k005.* are not available: node a .*bad checksum/,
   ],
   ["a range without an owner", (world) => world.kill("a"), /range \S+ has no owner/],
-  [
-    "a node of 0.3.0",
-    (world) => {
-      const refusal = toFrame(REPLY, { kind: "refused", why: `${UNKNOWN_REQUEST} 20 is unknown` });
-      world.fault = () => Promise.resolve(refusal);
-    },
-    /node a runs a release before 0.4.0/,
-  ],
 ];
 
 test.each(FAILURES)("%s fails the export by name, and leaves no file", async (_, spoil, why) => {

@@ -55,7 +55,9 @@ class PacedServer {
   }
 
   grant(options: CallOptions = {}, group = 1, requestId?: RequestId): Promise<unknown> {
-    const request = { requestId, group: group as GroupId, items: [ITEM], onlyUnowned: false };
+    // A grant of two ranges shares no call with others.
+    const items = [ITEM, { ...ITEM, rangeId: "1.9.9" }];
+    const request = { requestId, group: group as GroupId, items, onlyUnowned: false };
     return this.client.ownership.grant(request, options);
   }
 

@@ -1,7 +1,6 @@
 // What a node forgets of deleted keyspaces, and what it must keep (laws 17 and 45).
 import { expect, test } from "vitest";
 import type { Epoch } from "../../src/common/base/brands.ts";
-import { GROWTH_VERSION } from "../../src/common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { DataKind } from "../../src/common/wire/api.ts";
 import type { EpochMemory } from "../../src/library/fence/epochs/epochs.ts";
@@ -23,9 +22,9 @@ const mark = (keyspace: string, epoch: number, of = WHOLE_SPAN) => ({
 });
 
 /** The node has a mark for each keyspace that the test creates, and begins to look afterwards. */
-async function scene(version?: number) {
+async function scene() {
   const raft = configOf(1 as never, [], 1_000).raft;
-  const cluster = new VirtualCluster({ count: 1, raft, versionOf: () => version });
+  const cluster = new VirtualCluster({ count: 1, raft });
   await cluster.clock.advance(40_000);
   const clients = new VirtualClients(cluster);
   const client = clients.client("node");
@@ -89,13 +88,6 @@ test.each([2, 3])("a grant under a reused name stays, if it overtakes answer %i"
   };
   await look();
   expect([count, epochs.lowWater("kv", span("", "m"))]).toEqual([3, 9]);
-});
-
-test("no mark goes while an older server may be asked", async () => {
-  const { create, gone, look, remove } = await scene(GROWTH_VERSION - 1);
-  await create("kv", "none");
-  await remove("kv");
-  expect([await look(), gone]).toEqual([["kv"], ["kv"]]);
 });
 
 type Opened = readonly [EpochMemory, () => Promise<unknown>];

@@ -1,9 +1,8 @@
 // Copies that have missed more than one batch or the owner's log holds.
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { Change } from "../../src/index.ts";
 import { MOVER_LIMITS } from "../../src/library/replication/limits.ts";
-import { Session } from "../../src/library/replication/owner/session.ts";
 import type { Delivery } from "../../src/testing/index.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 
@@ -176,16 +175,6 @@ test("a patch that has to start over leaves out what was staged before", async (
   await world.append("old", "2");
   await world.inSync(3);
   for (const id of "abc") expect(world.contents(id)).toEqual({ old: "12" });
-});
-
-test("members that cannot stage are sent their large patches one after the other", async () => {
-  const spy = vi.spyOn(Session.prototype, "keepsHorizon", "get").mockReturnValue(false);
-  onTestFinished(() => spy.mockRestore());
-  const world = await afterBurst();
-  world.fault = (one) => (isPiece(one) ? world.pass(5).then(() => one.deliver()) : undefined);
-  await untilEqual(world, "bc");
-  const order = world.sent.filter(isPiece).map(({ to }) => to);
-  expect(order.join("")).toMatch(/^(b+c+|c+b+)$/);
 });
 
 test.each(["replica", "owner"])(

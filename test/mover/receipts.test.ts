@@ -167,7 +167,7 @@ test.each([
     const range = { namespace: "kv", span: WHOLE_SPAN };
     const ask = (question: never) =>
       answerQuestion({ tail: { store: theirs } } as never, range, question);
-    const copy = new ReceiptCopy(ours, range, { ask, keepsHorizon: true } as never);
+    const copy = new ReceiptCopy(ours, range, { ask } as never);
     await copy.start(false);
     const ids = [];
     while (!copy.isDone) {

@@ -15,7 +15,7 @@ import type {
   ExportPage,
   ImportBatch,
 } from "../../library/replication/archive/messages.ts";
-import { exchange, expectReply, OldPeer } from "../../library/replication/exchange.ts";
+import { exchange, expectReply } from "../../library/replication/exchange.ts";
 import type { Reply } from "../../library/replication/messages.ts";
 import { messageOf, type Peer } from "../../library/replication/ports.ts";
 import type { Descriptor } from "../../common/wire/api.ts";
@@ -208,10 +208,7 @@ export class Owners {
     const request = { ...question, pass: peer.pass ?? "", keyspace, epoch };
     const reply = await exchange(this.#with, peer, request, CALL_MS).catch((error: unknown) => {
       this.#peers.delete(name);
-      if (!(error instanceof OldPeer))
-        throw new TransientError(`node ${nodeId} at ${messageOf(error)}`);
-      const message = `node ${nodeId} runs a release before 0.4.0, and cannot export or import`;
-      throw new ArchiveError("unsupported", message, "upgrade the owners of the keyspace");
+      throw new TransientError(`node ${nodeId} at ${messageOf(error)}`);
     });
     if (reply.kind === "impossible") throw this.#toError(reply, nodeId, question.span);
     return reply;

@@ -112,7 +112,7 @@ export type MethodTable = {
 /** A row among others. Its request and answer are those of the method with that name. */
 export type NamedRow = { readonly service: ServiceName; readonly method: string } & {
   readonly row:
-    | (AnyRow & { readonly kind: "unary" } & CallRules<unknown, unknown, unknown>)
+    | (AnyRow & { readonly kind: "unary" } & CallRules<unknown, unknown>)
     | (AnyRow & { readonly kind: "serverStream" });
 };
 

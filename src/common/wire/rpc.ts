@@ -127,7 +127,7 @@ export type SplitRule<Request> = "group" | "requestId" extends keyof Request
   : "parentFirst" | "searchById" | "byHandler" | "byCaller" | "unaffected";
 
 /** How a unary RPC is called. */
-export interface CallRules<Request, Answer, Input> {
+export interface CallRules<Request, Input> {
   readonly retry: "read" | "idempotent" | "requestId";
   /**
    * The group that answers, whose leader the client tries first. A function returns a group or a
@@ -149,8 +149,6 @@ export interface CallRules<Request, Answer, Input> {
   readonly needs?: (request: Draft<Request>) => Need | undefined;
   /** Fills in what callers of the client library may leave out. */
   readonly complete?: (input: Input) => Draft<Request>;
-  /** Lets the client reject an answer of an older server that ignored part of the request. */
-  readonly verify?: (request: Request, answer: Answer) => Refusal | undefined;
 }
 
 /** A method as the gRPC adapters see it. Decoding never throws. */
@@ -179,7 +177,7 @@ export interface Rpc<
   Answer,
   Input = Loose<Request, keyof Request & "requestId">,
 >
-  extends MethodRow<Request, Answer>, CallRules<Request, Answer, Input> {
+  extends MethodRow<Request, Answer>, CallRules<Request, Input> {
   readonly service: Service;
   readonly kind: "unary";
 }
@@ -209,9 +207,7 @@ export function unary<Service extends ServiceName, Request, Answer, Input>(
   service: Service,
   method: string,
   declaration: NoInfer<
-    MethodDeclaration<Request, Answer> &
-      CallRules<Request, Answer, Input> &
-      Completed<Request, Input>
+    MethodDeclaration<Request, Answer> & CallRules<Request, Input> & Completed<Request, Input>
   >,
 ): Rpc<Service, Request, Answer, Input> {
   const row = methodRow<Request, Answer>(SERVICES[service], method, declaration);

@@ -7,7 +7,6 @@
  */
 
 import { type GroupId, type Revision, ROOT_GROUP } from "../../common/base/brands.ts";
-import { GRANT_EACH_VERSION } from "../../common/base/cluster-version.ts";
 import type * as api from "../../common/wire/api.ts";
 import type { CallOptions } from "./calls/call.ts";
 import { Caller } from "./calls/caller.ts";
@@ -288,8 +287,7 @@ export class Client {
         timers,
         defaultDeadlineMs,
         call,
-        mayBatch: (group) =>
-          mutations.knowsRevision(group) && this.#gate.isKnownToHave(GRANT_EACH_VERSION),
+        mayBatch: (group) => mutations.knowsRevision(group),
         beginId: (group) => mutations.beginId(group),
         endId: (group, id) => this.#ids.end(group, id, true),
       }),

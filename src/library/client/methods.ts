@@ -4,7 +4,7 @@
  */
 
 import { type GroupId, ROOT_GROUP } from "../../common/base/brands.ts";
-import { failed, type Result } from "../../common/base/result.ts";
+import { type Result } from "../../common/base/result.ts";
 import { WHOLE_SPAN } from "../../common/base/span.ts";
 import type { WarningLog } from "../../common/base/text/unknown-options.ts";
 import type * as api from "../../common/wire/api.ts";
@@ -73,7 +73,7 @@ type Start = (
   shared?: SharedAttempts,
 ) => Promise<api.HeaderAnswer>;
 
-type Rules = CallRules<AnyRequest, api.HeaderAnswer, AnyRequest>;
+type Rules = CallRules<AnyRequest, AnyRequest>;
 type Answered = Result<api.HeaderAnswer, api.Refusal>;
 
 export function stubs(core: MethodCore): Stubs {
@@ -215,24 +215,21 @@ function specOf(
     mayHedge: rules.retry !== "idempotent" || named.row.admission === "keepsRanges",
     requestId: request.requestId,
     history,
-    send: (services, context) =>
-      send(methodOf(services, named), rules, request, context, onOverloaded),
+    send: (services, context) => send(methodOf(services, named), request, context, onOverloaded),
   };
 }
 
 function send(
   method: AnyMethod,
-  { verify }: Rules,
   request: AnyRequest,
   context: CallContext,
   onOverloaded: (() => void) | undefined,
 ): Promise<Answered> {
   const sent = method(request, context) as Promise<Answered>;
-  if (verify === undefined && onOverloaded === undefined) return sent;
+  if (onOverloaded === undefined) return sent;
   return sent.then((answer) => {
-    if (onOverloaded && !answer.ok && answer.error.reason === "OVERLOADED") onOverloaded();
-    const unusable = answer.ok ? verify?.(request, answer.value) : undefined;
-    return unusable === undefined ? answer : failed(unusable);
+    if (!answer.ok && answer.error.reason === "OVERLOADED") onOverloaded();
+    return answer;
   });
 }
 

@@ -77,7 +77,7 @@ export interface WatchInput {
   readonly promptProgress?: boolean | undefined;
   /**
    * With `nodeId`: only the ranges that this incarnation owns. A grant then has no `before`, and an
-   * Accept is not reported. Older servers ignore it and send more.
+   * Accept is not reported.
    */
   readonly ownerIncarnation?: number | undefined;
   /**

@@ -3,7 +3,7 @@
  * 0106). No call waits for them.
  *
  * Every answer carries a digest of the servers' addresses, so a client that gets answers reads the
- * status only when the digest changes. An idle client, or one of an older server, polls one server.
+ * status only when the digest changes. An idle client, or one of a router, polls one server.
  */
 
 import { MEMBERSHIP_POLL_MS } from "../../common/base/time/request-timing.ts";

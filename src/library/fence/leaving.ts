@@ -5,7 +5,6 @@
  */
 
 import type { GroupId } from "../../common/base/brands.ts";
-import { CoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import type { Owner } from "../../common/wire/api.ts";
 import type { SeatOptions } from "./seat-options.ts";
@@ -28,15 +27,7 @@ export async function handRangesOver(
   users?.onLeaving?.(timeoutMs ?? LEAVE_MS, timeoutMs !== undefined);
   let sinceMs = clock.nowMs();
   const limits = { deadlineMs: Math.min(CALL_MS, timeoutMs ?? CALL_MS), signal };
-  try {
-    await client.ownership.drainNode(owner, limits);
-  } catch (error) {
-    // Such a cluster has no auto keyspaces.
-    const isOld =
-      error instanceof CoordinationError && error.refusal.metadata["cause"] === "clusterVersion";
-    if (isOld) return;
-    throw error;
-  }
+  await client.ownership.drainNode(owner, limits);
   // A shard that does not answer hands nothing over, so it is not waited for.
   const request = { nodeId: owner.nodeId, allowPartial: true };
   // Two looks in a row: a plan that was made before the drain may still grant this node a range.
@@ -53,9 +44,9 @@ export async function handRangesOver(
 }
 
 /**
- * Never throws: a session that is not closed expires. That happens in an older cluster, in a shard
- * that is down, and after a grant that came too late to be released. Such a grant is left alone,
- * because a clone of this process may be serving it.
+ * Never throws: a session that is not closed expires. That happens in a shard that is down, and
+ * after a grant that came too late to be released. Such a grant is left alone, because a clone of
+ * this process may be serving it.
  */
 export async function closeSessions(
   { client }: Pick<SeatOptions, "client">,

@@ -33,7 +33,7 @@ export interface SeatOptions extends WaitOptions {
   readonly addresses: readonly string[];
   /**
    * Throws ALREADY_EXISTS, also with `wait`, if another running node has one of the addresses. It
-   * waits for the session of a dead one to end. Ignored below cluster version 5. Default: false.
+   * waits for the session of a dead one to end. Default: false.
    */
   readonly exclusiveAddress?: boolean | undefined;
   /** Set by `cadastre.join`, from its option `key`. */

@@ -43,10 +43,7 @@ export class SeatWatch {
     const { group } = seat.keeper;
     const { client, clock, emit, owner } = this.#with;
     const retry = new Retry(DELAYS.directory, this.#with, ended);
-    // A server of 0.1.0 ignores the group in the request, and sends the first shard.
-    const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
-      header.group === group ? seat : undefined;
-    const onPart = (part: WatchFrame): void => groupOf(part)?.repair.onFrame(part);
+    const onPart = (part: WatchFrame): void => seat.repair.onFrame(part);
     const { lateness } = seat;
     let resumedAtMs = -Infinity;
     const untilTurn = async (signal: AbortSignal): Promise<void> => {
@@ -74,7 +71,7 @@ export class SeatWatch {
         for await (const frame of client.watch(resumed, options)) {
           if (ended.aborted) return;
           retry.reset();
-          if (groupOf(frame) !== undefined) await this.#onFrame(seat, frame);
+          await this.#onFrame(seat, frame);
           token = frame.resumeToken;
         }
         // Begun anew, or the client was closed under us: renewals say what that means.

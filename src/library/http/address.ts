@@ -1,10 +1,9 @@
 /**
  * Node addresses with TLS. Users write `https://host:port`, and the cluster records
- * `https:host:port`. Clients of release 0.2 put `http://` before an address, so with slashes they
- * would send the request in plain text to a host named "https". Without them, they reject it.
+ * `https:host:port`. A client that puts `http://` before that rejects it. With slashes, it would
+ * send the request in plain text to a host named "https".
  *
  * A node that shares its certificate with others appends `#NAME`, the name on that certificate.
- * Clients of release 0.3 take that for a URL's fragment, and ignore it.
  */
 
 import { WORKLOAD_NAME } from "../../common/tls/workload-name.ts";

@@ -109,7 +109,7 @@ export function pageOf(response: RoutedResponse, span: Span): [RoutedPage, Span 
   const next = nextOf(said);
   if (said !== "end" && (next === undefined || compareBytes(next, span.startKey) <= 0)) {
     const message =
-      "the response does not say where the scan goes on; on a node of release 0.4.0 or later, " +
+      "the response does not say where the scan goes on; " +
       "return the headers of store.scan or of scanHeaders";
     throw localError("INVALID", message);
   }

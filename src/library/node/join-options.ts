@@ -43,7 +43,7 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   /**
    * The `key` of this node's middleware or proxy, if `keyspaces` names one keyspace. `join` then
    * throws ALREADY_EXISTS, also with `wait`, if a running node that stated its own shares no source
-   * with it. Key functions are not compared, and nothing is below cluster version 5.
+   * with it. Key functions are not compared.
    */
   readonly key?: KeySource | readonly KeySource[] | undefined;
   /**

@@ -120,7 +120,6 @@ export class CheckIns {
       links,
       owner,
       refreshKeyspaces,
-      reports,
       stopped: signal,
     } = this.#with;
     const group = this.#group;
@@ -154,9 +153,6 @@ export class CheckIns {
     const answer = await client.moves.checkIn(request, { signal });
     if (this.#outdated[0] === outdated[0]) this.#outdated.splice(0, outdated.length);
     if (outdated.length > 0) this.wake();
-    if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
-    if (answer.knowsSlowNodes === true) links.slowness.olderShards.delete(group);
-    else links.slowness.olderShards.add(group);
     if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
     this.#with.onGeneration(answer.header.generation);
     this.#last = answer;

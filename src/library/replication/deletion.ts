@@ -4,7 +4,7 @@
 
 import { gapsIn, spansOverlap } from "../../common/base/span.ts";
 import type { Deletion } from "../../common/wire/api.ts";
-import { exchange, expectReply, OldPeer } from "./exchange.ts";
+import { exchange, expectReply } from "./exchange.ts";
 import { type HeldRange } from "./holdings/holding.ts";
 import type { MoverContext } from "./ports.ts";
 import { type KeyRange, namespaceOf } from "./range-mover.ts";
@@ -67,18 +67,11 @@ async function forgetPurged(
   await holdings.erase(range, tail ? [await tail.erasure(range)] : []);
 }
 
-/** A server of 0.2.0 names no namespace, and means the latest one. */
 function namespacesOf(
   { holdings }: DeletionParts,
-  { isPurge, keyspace, namespace }: Deletion,
+  { isPurge, keyspace, namespace = keyspace }: Deletion,
 ): string[] {
   const known = holdings.namespaces();
-  if (namespace === undefined) {
-    const floors = known
-      .filter((one) => one.startsWith(`${keyspace}@`))
-      .map((one) => Number(one.slice(keyspace.length + 1)));
-    return [floors.length === 0 ? keyspace : `${keyspace}@${Math.max(...floors)}`];
-  }
   return [
     namespace,
     ...known.filter((one) => isPurge === true && one.startsWith(keptPrefix(namespace))),
@@ -87,19 +80,19 @@ function namespacesOf(
 
 async function forksOfOwner(
   parts: DeletionParts,
-  { deletionId, isPurge, keeper, namespace }: Deletion,
+  { deletionId, isPurge, keeper }: Deletion,
   range: HeldRange,
 ): Promise<readonly Fork[] | undefined> {
   const hasCopy =
     parts.tail !== undefined && parts.holdings.overlapping(range).some(mayHaveOnlyWrites);
-  if (!hasCopy || isPurge === true || namespace === undefined) return [];
+  if (!hasCopy || isPurge === true) return [];
   // Nobody vouches for the data, as after an accepted loss, so this copy may be the last one.
   if (keeper === undefined) return [{ span: range.span, base: UNWRITTEN, epoch: deletionId }];
   try {
     const reply = await exchange(parts, keeper, { kind: "forks", ...range }, parts.copyTimeoutMs);
     return expectReply("forks", reply).forks;
-  } catch (error) {
-    return error instanceof OldPeer ? [] : undefined;
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,7 +1,6 @@
 /**
  * What a node with a mover reports to a restored cluster (laws 31 and 38): each copy in its store,
- * and the high-water marks that those copies do not account for. Servers of release 0.2.0 read only
- * `epoch` and `isCopy`, so these two must be true without the other fields.
+ * and the high-water marks that those copies do not account for.
  */
 
 import type { Epoch } from "../../common/base/brands.ts";

@@ -12,17 +12,11 @@ import {
   REQUEST,
   type Request,
   toFrame,
-  UNKNOWN_REQUEST,
 } from "./messages.ts";
 import type { MoverContext, Peer } from "./ports.ts";
 
 /** A large frame gets more time, as if it travelled at this rate. */
 const BYTES_PER_MS = 1_000;
-
-/** The other node runs release 0.2.0, and does not know the request. */
-export class OldPeer extends Error {
-  override readonly name = "OldPeer";
-}
 
 /** The other node has rejected a new copy for lack of disk space, so trying again is useless. */
 export class NoRoom extends Error {
@@ -48,8 +42,7 @@ export async function exchange(
   const reply = fromFrame(REPLY, ended.value);
   if (reply.kind !== "refused") return reply;
   if (reply.why.startsWith(NO_ROOM)) throw new NoRoom(reply.why);
-  const Failure = reply.why.startsWith(UNKNOWN_REQUEST) ? OldPeer : Error;
-  throw new Failure(`${peer.address} refused: ${reply.why}`);
+  throw new Error(`${peer.address} refused: ${reply.why}`);
 }
 
 export function expectReply<Kind extends Reply["kind"]>(kind: Kind, reply: Reply): ReplyOf<Kind> {

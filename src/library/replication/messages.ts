@@ -1,7 +1,6 @@
 /**
  * The messages between storage nodes, and their binary form (SPEC.md). Every frame has a checksum,
- * and a frame that fails it changes nothing. Release 0.2.0 knows the tags 1 to 4 only, and 0.3.0
- * those up to 13.
+ * and a frame that fails it changes nothing.
  */
 
 import type { Bytes } from "../../common/base/bytes.ts";
@@ -30,17 +29,11 @@ import type { Change, DataRange, Entry, Receipt, ReceiptName } from "./range-mov
 import type { Touched } from "./store/written.ts";
 import { type Fork, type Version, VERSION } from "./holdings/version.ts";
 
-/** How a node begins its answer to a request of a later protocol. */
-export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
-
-/**
- * A node that knows tag 14, and stages patches, ends its session ids so. Earlier owners take an id
- * for any text.
- */
+/** Ends a session's id. An owner of 0.6.0 takes a node without it for an older one. */
 export const HORIZON_SUFFIX = "/horizon";
 /** A node that wants a {@link SizeNotice} puts this before that suffix. Others are sent none. */
 export const ROOM_MARK = "/room";
-/** An owner that knows the reply "timed" ends its link ids so. Earlier nodes take any text. */
+/** Ends a link's id. Without it, a node of 0.6.0 tells no times. */
 export const TIMED_SUFFIX = "/timed";
 /** Cursors from this one on lead into a copy's receipt table. Lower ones are log positions. */
 export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
@@ -58,12 +51,12 @@ export interface Open {
   readonly ownerId: string;
   readonly epoch: number;
   readonly span: Span;
-  /** What the owner has. A former owner of 0.2.0 needs it to tell whether it has the same. */
+  /** What the owner has. */
   readonly holdings: readonly SharedHolding[];
-  /** Rises with each such request, so that a late duplicate ends no session. 0.2.0 sends none. */
-  readonly serial?: number | undefined;
-  /** The range's shard, which after a shard split is not the one in its id. 0.2.0 sends none. */
-  readonly group?: number | undefined;
+  /** Rises with each such request, so that a late duplicate ends no session. */
+  readonly serial: number;
+  /** The range's shard, which after a shard split is not the one in its id. */
+  readonly group: number;
 }
 
 interface InSession {
@@ -86,7 +79,6 @@ export interface SizeNotice extends InSession {
 /** Applied atomically. A member stages those that are not complete, until one is. */
 export interface Batch extends InSession {
   readonly kind: "batch";
-  /** The range. After a merge, an owner of 0.2.0 also sends parts of it. */
   readonly span: Span;
   readonly changes: readonly Change[];
   /** The receiver's version afterwards. */
@@ -136,7 +128,7 @@ export interface Heartbeat {
   readonly answered: number;
   /** The sessions whose copies have begun, or ceased, to have every acknowledged write. */
   readonly changed: readonly { readonly session: string; readonly isCurrent: boolean }[];
-  /** Only for a node that has sent its own. */
+  /** An owner of 0.6.0 sends none in its first heartbeat. */
   readonly times?: Times | undefined;
   /** The link seems slow, so the receiver should measure its links to the sender and to this. */
   readonly witness?: NodeAddress | undefined;
@@ -155,12 +147,6 @@ export interface Times {
   readonly linkMs: number | undefined;
   /** It has found itself much slower than its peers, or its store fails. */
   readonly isUnfit: boolean;
-}
-
-interface Alive {
-  readonly incarnation: number;
-  readonly hasReaders: boolean;
-  readonly isStoreFailing: boolean;
 }
 
 /** The questions by which an owner finds out how a copy differs. They change nothing. */
@@ -222,8 +208,13 @@ export type Reply =
   | { readonly kind: "refused"; readonly why: string }
   /** For each batch, why it was refused. */
   | { readonly kind: "bundled"; readonly refusals: readonly (string | undefined)[] }
-  | ({ readonly kind: "alive" } & Alive)
-  | ({ readonly kind: "timed"; readonly times: Times } & Alive)
+  | {
+      readonly kind: "timed";
+      readonly incarnation: number;
+      readonly hasReaders: boolean;
+      readonly isStoreFailing: boolean;
+      readonly times: Times;
+    }
   /** undefined: the node does not remember that far back. */
   | { readonly kind: "touched"; readonly touched: Touched | undefined }
   /** Without `keys`, the digests match. With `nextKey`, the list stops short of the span's end. */
@@ -260,6 +251,8 @@ const holdings = list(HOLDING);
 const forks = list(FORK);
 const nextKey = optional(byteString);
 const open = { rangeId: text, copyId: uint, ownerId: text, epoch: uint, span, holdings };
+/** Written as an optional number, and always present. */
+const stated = optional(uint) as Codec<number>;
 const batch = {
   ...inSession,
   span,
@@ -289,21 +282,11 @@ const times = struct<Times>({
   isUnfit: bool,
 });
 const witness = optional(struct({ nodeId: text, address: text }));
-const alive = { incarnation: uint, hasReaders: bool, isStoreFailing: bool };
 
+/** Request tag 1 and reply tag 6 are retired. */
 const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   ...ARCHIVE_REQUESTS,
-  open: {
-    tag: 1,
-    fields: struct<Omit<Open, "kind" | "serial" | "group">>(open),
-    later: [
-      {
-        tag: 5,
-        when: "serial",
-        fields: struct({ ...open, serial: optional(uint), group: optional(uint) }),
-      },
-    ],
-  },
+  open: { tag: 5, fields: struct({ ...open, serial: stated, group: stated }) },
   reset: { tag: 2, fields: struct(inSession) },
   size: { tag: 30, fields: struct({ ...inSession, bytes: uint }) },
   batch: {
@@ -359,8 +342,7 @@ export const REPLY: Codec<Reply> = union<Reply>({
   share: [19, struct({ units: uint })],
   refused: [4, struct({ why: text })],
   bundled: [5, struct({ refusals: list(optional(text)) })],
-  alive: [6, struct(alive)],
-  timed: [20, struct({ ...alive, times })],
+  timed: [20, struct({ incarnation: uint, hasReaders: bool, isStoreFailing: bool, times })],
   touched: [7, struct({ touched: optional(touched) })],
   compared: [8, struct({ keys: optional(keyDigests), nextKey })],
   receipts: [9, struct({ receipts: list(receipt), next: optional(uint) })],

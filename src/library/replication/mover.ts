@@ -216,11 +216,6 @@ export class Mover implements RangeCopies {
     if (hasReplicas) await this.announce(group);
   }
 
-  /** A grant has asked for the range's data. */
-  onDataAsked(record: RangeRecord): void {
-    this.#context.acceptance.onDataAsked(record);
-  }
-
   objectTo(
     group: GroupId,
     records: readonly RangeRecord[],

@@ -13,7 +13,6 @@ import {
   type Reply,
   REQUEST,
   type Request,
-  TIMED_SUFFIX,
   toFrame,
 } from "./messages.ts";
 import { messageOf } from "./ports.ts";
@@ -75,10 +74,8 @@ function answer(
   if (request.toNodeId !== owner.nodeId) throw new Error(`this is node ${owner.nodeId}`);
   owners.onHeartbeat(request, (id) => receiver.session(id, request.ownerId));
   const state = { hasReaders: receiver.hasReaders, isStoreFailing: storeError() !== undefined };
-  const alive = { incarnation: owner.incarnation, ...state };
-  if (!request.linkId.endsWith(TIMED_SUFFIX)) return { kind: "alive", ...alive };
   links.onHeartbeat(request);
-  return { kind: "timed", ...alive, times: serving.delays.own };
+  return { kind: "timed", incarnation: owner.incarnation, ...state, times: serving.delays.own };
 }
 
 /** An owner knows its forks only once it has claimed the range. */

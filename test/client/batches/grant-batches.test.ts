@@ -256,14 +256,6 @@ test("closing the client ends the grants that wait and those that were sent", as
   expect(new Set((await settle(waiting)).map(kindOf))).toEqual(new Set(["TRANSIENT notApplied"]));
 });
 
-test("a cluster below version 6 gets only single grants", async () => {
-  const { all, batches, settle } = await setUp(60, {
-    versionOf: (id) => (id === 3 ? 5 : undefined),
-  });
-  expect(new Set((await settle(all(60))).map(kindOf))).toEqual(new Set(["granted"]));
-  expect(batches()).toEqual([]);
-});
-
 test("a channel of an earlier release, which lacks the call, still gives clear errors", async () => {
   const { clients, cluster, ranges, run, settle } = await setUp(40);
   const older = clientOf(

@@ -1,21 +1,17 @@
 // `cadastre data` as a real process, against servers with TLS and two shards, and nodes on LevelDB.
-import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import path from "node:path";
 import { Client, status } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { openChannel } from "../../../src/common/channel/channel.ts";
 import { type Claim, connect, type StorageNode } from "../../../src/index.ts";
 import { openLevelStore } from "../../../src/library/level/index.ts";
-import { OldPeer } from "../../../src/library/replication/exchange.ts";
 import { dialOwners } from "../../../src/library/replication/grpc/dial-owners.ts";
 import {
   expectedNode,
   loadService,
   openTransfer,
 } from "../../../src/library/replication/grpc/transfer.ts";
-import { TlsAcceptor } from "../../../src/common/tls/acceptor.ts";
 import { channelCredentials } from "../../../src/common/tls/dial.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
@@ -132,22 +128,6 @@ test("a caller without a certificate is served only with a pass, and never as a 
   );
   expect(error).toMatchObject({ code: status.UNIMPLEMENTED });
   expect(callers).toEqual([""]);
-});
-
-test("a node of 0.3.0, which hangs up on a caller without a certificate, is recognized", async () => {
-  const pki = await Pki.create();
-  const acceptor = new TlsAcceptor(new TlsFiles(await pki.issue("node/a")), "h2");
-  const old = createServer((raw) => acceptor.accept(raw, (socket) => socket.destroy()));
-  await once(old.listen(0, "127.0.0.1"), "listening");
-  const guest = dialOwners(pki.ca);
-  onTestFinished(async () => {
-    await guest.close();
-    old.close();
-    pki.remove();
-  });
-  const peer = { nodeId: "a", address: `127.0.0.1:${(old.address() as AddressInfo).port}` };
-  const failure = () => guest.send(peer, FRAME, WAIT_MS).catch((error: unknown) => error);
-  await expect.poll(failure, { timeout: WAIT_MS }).toBeInstanceOf(OldPeer);
 });
 
 function flagsOf({ ca, cert, key, tokenFile }: TlsOptions): string[] {

@@ -1,12 +1,6 @@
 // A node that is much slower than its peers (law 43), and the cases in which it is still needed.
 // The simulation's profile `--slow-nodes` judges the latency under each kind of fault.
-import { expect, test, vi } from "vitest";
-import {
-  REPLY,
-  REQUEST,
-  toFrame,
-  UNKNOWN_REQUEST,
-} from "../../../src/library/replication/messages.ts";
+import { expect, test } from "vitest";
 import type { Change } from "../../../src/library/replication/range-mover.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { MoverWorld } from "../world.ts";
@@ -104,24 +98,6 @@ test("a slow spell of a few seconds blames nobody", async () => {
   expect(await problems(world)).toEqual([]);
 });
 
-test("a node that goes back to 0.3.0 is sent plain heartbeats, and keeps its copy", async () => {
-  const world = await start("ab", 2);
-  await world.pass(2_000);
-  let refusedCount = 0;
-  world.fault = ({ deliver, request, to }) => {
-    if (request.kind !== "heartbeat" || to !== "b") return undefined;
-    if (request.times === undefined) {
-      const plain = toFrame(REQUEST, { ...request, linkId: request.linkId.replace("/", "") });
-      return deliver(plain);
-    }
-    refusedCount++;
-    return Promise.resolve(toFrame(REPLY, { kind: "refused", why: `${UNKNOWN_REQUEST} 29` }));
-  };
-  await world.pass(5_000);
-  expect(refusedCount).toBe(1);
-  expect(await world.append("k", "1")).toBe("1");
-});
-
 test("a replica in a distant region keeps its copy", async () => {
   const world = await start("abc", 2);
   for (const id of "abc") {
@@ -134,21 +110,6 @@ test("a replica in a distant region keeps its copy", async () => {
   const load = world.load(["k"], 500);
   await world.pass(2 * NOTICED_MS);
   await load.stop();
-  expect(await world.members()).toBe("abc");
-  expect(await problems(world)).toEqual([]);
-});
-
-test("a node tells servers of 0.3.0 nothing of its slowness", async () => {
-  const world = await start("abc", 2);
-  const { moves } = world.cadastre.client;
-  const checkIn = moves.checkIn.bind(moves);
-  vi.spyOn(moves, "checkIn").mockImplementation(async (...args) => {
-    return { ...(await checkIn(...args)), knowsSlowNodes: undefined };
-  });
-  slowDown(world, "c");
-  await world.pass(NOTICED_MS);
-  await world.append("k", "1");
-  await world.pass(500);
   expect(await world.members()).toBe("abc");
   expect(await problems(world)).toEqual([]);
 });

@@ -11,7 +11,6 @@ import { cached, type Codec, Flaw, optional, present } from "../protobuf/codec.t
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { booleanOf } from "../protobuf/mistyped.ts";
 import { bool, flag, uint64 } from "../protobuf/scalars.ts";
-import { refusal } from "../refusal.ts";
 import { inKeyspace, type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { addresses, header, key, name, spanOrWhole, type Header } from "./common.ts";
 import {
@@ -26,7 +25,7 @@ import {
   type ShardChoice,
   group,
 } from "./reads.ts";
-import { type RangeRecord, rangeRecord, type Refusal, type Route, route } from "./records.ts";
+import { type RangeRecord, rangeRecord, type Route, route } from "./records.ts";
 
 /** In a hash keyspace. */
 const POSITION_BYTES = 8;
@@ -68,7 +67,6 @@ export const lookup: Rpc<
     hashKey: input.hashKey ?? (isText(input.key) || undefined),
     read: input.read ?? LINEARIZABLE,
   }),
-  verify: (request, answer) => unhashed(booleanOf(request.hashKey), answer.position),
 });
 
 export interface LookupBatchRequest extends ShardChoice {
@@ -133,7 +131,6 @@ export const lookupBatch: Rpc<
     hashKeys: input.hashKeys ?? hashesByDefault(input.keys),
     read: input.read ?? LINEARIZABLE,
   }),
-  verify: (request, answer) => unhashed(booleanOf(request.hashKeys), answer.positions),
 });
 
 /** One flag covers the whole batch, so text beside what may be a position cannot be told apart. */
@@ -149,16 +146,6 @@ function hashesByDefault(keys: readonly Key[]): true | undefined {
 /** Text is never a position, even if it has eight bytes. "" stands for the start of a keyspace. */
 function isText(given: Key): boolean {
   return typeof given === "string" && given !== "";
-}
-
-/**
- * A server from before hashing ignores the request's field and answers for the unhashed bytes. The
- * error is TRANSIENT, because during an upgrade another server may be able to hash.
- */
-function unhashed(mustHash: boolean | undefined, positions: unknown): Refusal | undefined {
-  if (mustHash !== true || positions !== undefined) return undefined;
-  const why = "the server is too old to hash keys; upgrade it, or hash with positionOf";
-  return refusal("TRANSIENT", why);
 }
 
 export interface GetRangeRequest extends ShardChoice {

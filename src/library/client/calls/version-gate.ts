@@ -4,7 +4,7 @@
  */
 
 import {
-  FIRST_VERSION,
+  LINEAGE_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
 } from "../../../common/base/cluster-version.ts";
@@ -14,8 +14,6 @@ import type { CallOptions } from "./call.ts";
 import { localError } from "../errors.ts";
 import type { Clock, Timers } from "../ports.ts";
 import { DELAYS, Retry } from "../retry.ts";
-
-const ASK_AGAIN_MS = 30_000;
 
 export interface VersionGateOptions {
   readonly clock: Clock;
@@ -29,29 +27,15 @@ export interface VersionGateOptions {
 
 export class VersionGate {
   readonly #options: VersionGateOptions;
-  /** The highest that the cluster was seen to have. */
-  #version: number = FIRST_VERSION;
-  #askedAtMs = -Infinity;
+  /** The highest that the cluster was seen to have. One that serves clients has at least this. */
+  #version: number = LINEAGE_VERSION;
 
   constructor(options: VersionGateOptions) {
     this.#options = options;
   }
 
-  note({ clusterVersion = FIRST_VERSION }: ClusterStatus): void {
+  note({ clusterVersion = 0 }: ClusterStatus): void {
     this.#version = Math.max(this.#version, clusterVersion);
-  }
-
-  /** For a feature that is only faster. It never waits, and asks the cluster now and then. */
-  isKnownToHave(needed: number): boolean {
-    if (this.#version >= needed) return true;
-    const nowMs = this.#options.clock.nowMs();
-    if (nowMs - this.#askedAtMs < ASK_AGAIN_MS) return false;
-    this.#askedAtMs = nowMs;
-    this.#options.readStatus({}).then(
-      (status) => this.note(status),
-      () => {},
-    );
-    return false;
   }
 
   /** Throws DENIED, by the feature's name. A new cluster is given a moment to raise its version. */
@@ -66,7 +50,7 @@ export class VersionGate {
     let giveUpAtMs: number | undefined;
     while (this.#version < needed) {
       const status = await readStatus(left());
-      const { clusterVersion = FIRST_VERSION, supportedVersion, versionHolds } = status;
+      const { clusterVersion = 0, supportedVersion = 0, versionHolds } = status;
       this.note(status);
       if (clusterVersion >= needed) break;
       if (giveUpAtMs === undefined) {
@@ -74,7 +58,7 @@ export class VersionGate {
         await reachQuorum(left());
         giveUpAtMs = clock.nowMs() + Math.min(VERSION_WAIT_MS, (endMs - clock.nowMs()) / 2);
       }
-      if ((supportedVersion ?? FIRST_VERSION) < needed || clock.nowMs() >= giveUpAtMs) {
+      if (supportedVersion < needed || clock.nowMs() >= giveUpAtMs) {
         const metadata = { cause: "clusterVersion", feature };
         const message = upgradeNeededText(feature, clusterVersion, needed, versionHolds);
         throw localError("DENIED", message, { metadata });

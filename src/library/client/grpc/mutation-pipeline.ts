@@ -52,7 +52,7 @@ const CROWDED_CALLS = 16;
 const FULL_BATCH = 64;
 /** A call is held back for at most a tenth of its time. */
 const HOLDS_PER_TIMEOUT = 10;
-/** After a server has rejected the stream. It may be upgraded, or have room again. */
+/** After a server has rejected the stream. It may have room again. */
 const UNARY_ONLY_MS = 30_000;
 /** Longer than the pauses between two calls of `standBy`. */
 const STANDBY_MS = 15_000;

@@ -82,7 +82,7 @@ export class ShardMapCache {
       for await (const map of watchShardMap(this.#context, watch.signal)) this.#replace(map);
       this.#state = "idle";
     } catch {
-      // A router, an older server or the caller's own channel lacks the RPC. Reads do without.
+      // A router or the caller's own channel lacks the RPC. Reads do without.
       this.#state = "refused";
     }
     this.#endedAtMs = this.#context.clock.nowMs();

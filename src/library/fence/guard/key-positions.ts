@@ -1,7 +1,7 @@
 /**
  * The positions of keys that are given as strings. A hash keyspace's bounds are positions, so the
- * guard needs the keyspace's hash function. The renewal that starts a lease states it. Servers of
- * 0.2.0 and earlier do not, so with them the list of keyspaces is read after a grant.
+ * guard needs the keyspace's hash function. The renewal that starts a lease states it. A server
+ * whose root replica lags does not, and then the list of keyspaces is read after a grant.
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";

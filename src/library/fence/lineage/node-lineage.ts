@@ -130,7 +130,6 @@ export class NodeLineage {
     // If the directory and the store disagree, the cluster is shown the one that it must refuse.
     const stated = own.find((one) => one !== this.#clusterLineage) ?? own[0];
     const answer = await this.#ask(stated, shown, signal);
-    if (answer === undefined) return this.#checkOlderServers(own.length > 0, shown, signal);
     this.#clusterLineage = answer.lineage;
     const isDivided = own.length > 1 && answer.isAdopted !== true;
     if (!answer.isAdmitted || isDivided) {
@@ -182,19 +181,6 @@ export class NodeLineage {
     const counts = (name: string): boolean =>
       this.#localNames.has(name) && (hasLineage || unproven.includes(name));
     return this.#refusedEpochs ?? highestEpochs(this.#with.epochs, this.#with.store, counts);
-  }
-
-  /** These servers know no lineages. Only a restore leads back to them from a cluster with one. */
-  async #checkOlderServers(
-    hasLineage: boolean,
-    shown: readonly api.KeyEpoch[],
-    signal: AbortSignal | undefined,
-  ): Promise<string | undefined> {
-    this.#isVouchedFor = hasLineage || shown.length === 0;
-    if (!hasLineage) return undefined;
-    const first = { pageSize: 1, skipCounts: true };
-    const { header } = await this.#with.client.keyspaces.listKeyspaces(first, { signal });
-    return header.generation === 0 ? this.otherClusterText : undefined;
   }
 
   onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
@@ -338,7 +324,7 @@ export class NodeLineage {
     if (layouts !== known && !stopped.aborted) await this.#note({ layouts });
   }
 
-  /** A cluster gets its lineage at version 7, or after a restore from this very question. */
+  /** A new cluster has no lineage yet, and a restored one gets it from this very question. */
   async #awaitLineage(timers: Timers, stopped: AbortSignal): Promise<void> {
     for (let pauseMs = ASK_MS.first; !stopped.aborted;) {
       if (this.#clusterLineage !== undefined && !this.history.lacksId) {
@@ -348,28 +334,22 @@ export class NodeLineage {
       await sleep(timers, pauseMs, stopped);
       pauseMs = Math.min(2 * pauseMs, ASK_MS.most);
       const answer = await this.#ask(this.#record.lineage, [], stopped).catch(asCoordinationError);
-      if (answer instanceof CoordinationError || answer?.isAdmitted !== true) continue;
+      if (answer instanceof CoordinationError || !answer.isAdmitted) continue;
       this.#clusterLineage = answer.lineage;
       await this.history.learn(answer);
       if (this.#localKeyspace !== undefined) await this.beforeLocalData(this.#localKeyspace);
     }
   }
 
-  /** undefined: the servers are of a release that knows no lineages. */
-  async #ask(
+  #ask(
     lineage: string | undefined,
     shown: readonly api.KeyEpoch[],
     signal: AbortSignal | undefined,
-  ): Promise<api.CheckLineageAnswer | undefined> {
+  ): Promise<api.CheckLineageAnswer> {
     const { client, dataUuid, epochs, nodeId } = this.#with;
     const generation = highestGeneration(epochs, shown);
     const request = { nodeId, dataUuid, lineage, epochs: shown, generation };
-    try {
-      return await client.ownership.checkLineage(request, { signal });
-    } catch (error) {
-      if (asCoordinationError(error).reason === "INVALID") return undefined;
-      throw error;
-    }
+    return client.ownership.checkLineage(request, { signal });
   }
 
   /** Marks from before lineages, in a keyspace that this cluster has only made since the check. */

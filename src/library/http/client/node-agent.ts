@@ -93,8 +93,8 @@ function remedyFor(error: NodeJS.ErrnoException, nodeId: string | undefined): st
     return "give the node a certificate from a CA in this process's CA file";
   }
   return (
-    `issue a certificate for node/${nodeId}; if nodes share one, restart the sidecar with ` +
-    "release 0.4 or later, or join with the address https://HOST:PORT#NAME"
+    `issue a certificate for node/${nodeId}; if nodes share one, ` +
+    "join with the address https://HOST:PORT#NAME"
   );
 }
 

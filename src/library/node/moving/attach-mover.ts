@@ -89,10 +89,7 @@ export async function attachMover(
         announce: (group) => defined(mover, "no range is granted yet").announce(group),
         prepare: async (group, records) => mover?.prepare(group, records),
         objectTo: (group, records) => mover?.objectTo(group, records),
-        provenEpoch: (record) => {
-          mover?.onDataAsked(record);
-          return judgeGrant(opened, record);
-        },
+        provenEpoch: (record) => judgeGrant(opened, record),
         onRecord: (record) => mover?.onRecord(record),
         handOver: async (record, ask) => {
           const syncing = mover?.handlers.syncing(record.descriptor);

@@ -1,6 +1,6 @@
 /**
  * What `cadastre data export` and `cadastre data import` say to the owner of a range. These
- * messages are part of the unions in ../messages.ts, since release 0.4.0.
+ * messages are part of the unions in ../messages.ts.
  */
 
 import {

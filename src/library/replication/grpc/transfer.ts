@@ -59,8 +59,6 @@ export const CONNECT_TIMEOUT_MS = 3_000;
 const CONNECTION_AGE_MS = 3_600_000;
 /** A peer that has been sent nothing for so long may have left for good. */
 const UNUSED_MS = 600_000;
-/** A node that serves no streams is asked again after so long, as it may have been upgraded. */
-const UNARY_ONLY_MS = 60_000;
 
 type Exchange = MethodDefinition<Frame, Frame>;
 type Admit = (socket: Socket) => void;
@@ -69,7 +67,6 @@ interface PeerChannel {
   readonly connection: RedialingConnection;
   usedAtMs: number;
   repliedAtMs: number;
-  unaryUntilMs: number;
   stream: FrameStream | undefined;
 }
 
@@ -279,11 +276,6 @@ export class Channels {
     const [channel, deadline] = [this.#channelTo(peer), Date.now() + timeoutMs];
     return await channel.connection.call(async (client) => {
       let outcome = await this.#freeStream(channel, client)?.exchange(frame, timeoutMs);
-      // A node of 0.4.0 or earlier has not read the request, so it can be sent again.
-      if (outcome !== undefined && "code" in outcome && outcome.code === status.UNIMPLEMENTED) {
-        channel.unaryUntilMs = performance.now() + UNARY_ONLY_MS;
-        outcome = undefined;
-      }
       outcome ??= await this.#callOnce(client, frame, deadline);
       if ("code" in outcome) throw new Error(`${peer.address}: ${outcome.details}`);
       channel.repliedAtMs = performance.now();
@@ -298,13 +290,13 @@ export class Channels {
 
   /** undefined: the frame needs a call of its own. */
   #freeStream(channel: PeerChannel, client: Client): FrameStream | undefined {
-    const { repliedAtMs, stream, unaryUntilMs, usedAtMs } = channel;
+    const { repliedAtMs, stream, usedAtMs } = channel;
     if (stream?.client === client) {
       if (stream.isBusy) return undefined;
       if (!stream.isSpent) return stream;
     }
     stream?.close();
-    const isWorthIt = usedAtMs - repliedAtMs < STREAM_IDLE_MS && usedAtMs >= unaryUntilMs;
+    const isWorthIt = usedAtMs - repliedAtMs < STREAM_IDLE_MS;
     const method = this.#service["ExchangeStream"] as Exchange;
     return (channel.stream = isWorthIt ? new FrameStream(client, method) : undefined);
   }
@@ -339,8 +331,7 @@ export class Channels {
       { address, credentials, options: OPTIONS },
       CONNECT_TIMEOUT_MS,
     );
-    const times = { usedAtMs, repliedAtMs: -Infinity, unaryUntilMs: -Infinity };
-    const channel = { connection, stream: undefined, ...times };
+    const channel = { connection, stream: undefined, usedAtMs, repliedAtMs: -Infinity };
     this.#channels.set(name, channel);
     return channel;
   }

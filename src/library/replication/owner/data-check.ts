@@ -26,7 +26,6 @@ export async function checkCopy(
   for (let startKey: Bytes | undefined = replicated.span.startKey; startKey !== undefined;) {
     if (
       context.tail === undefined ||
-      link.isOld ||
       link.isLost ||
       replicated.hasEnded ||
       retry.failures === TRIES_MAX

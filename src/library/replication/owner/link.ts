@@ -7,7 +7,7 @@ import type { GroupId, Incarnation } from "../../../common/base/brands.ts";
 import { DELAYS } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { CopyRef } from "../../../common/wire/api.ts";
-import { exchange, expectReply, OldPeer } from "../exchange.ts";
+import { exchange, expectReply } from "../exchange.ts";
 import type { Batch, NodeAddress, Reply, Request } from "../messages.ts";
 import { ignoreRefusal, messageOf, type MoverContext } from "../ports.ts";
 import { bytesOf } from "../range-mover.ts";
@@ -50,8 +50,6 @@ export class Link {
   readonly nodeId: string;
   address: string | undefined;
   isUp = false;
-  /** The other node runs release 0.2.0, which needs a frame and a heartbeat for each range. */
-  isOld = false;
   /** The other node has said that it leaves, or has no session. */
   isGone = false;
   /** Why the node cannot take writes. */
@@ -76,8 +74,6 @@ export class Link {
   #incarnation = 0;
   #leftIncarnation = 0;
   #isStoreFailing = false;
-  /** The other node tells its times, and takes this one's. */
-  #isTimed = false;
   #hasReaders = false;
   #isSending = false;
   /** How long ago the last bundle was sent. */
@@ -142,7 +138,7 @@ export class Link {
   }
 
   vouch(session: string, isCurrent: boolean): void {
-    if (!this.isOld) this.#vouched.set(session, isCurrent);
+    this.#vouched.set(session, isCurrent);
   }
 
   onLeaving(incarnation: Incarnation): void {
@@ -228,17 +224,15 @@ export class Link {
     const changed = [...this.#vouched].map(([session, isCurrent]) => ({ session, isCurrent }));
     const ends = { ownerId: owner.nodeId, address: endpoint.address, toNodeId: this.nodeId };
     const order = { linkId: this.#id, sequence: ++this.#sequence, answered: this.#answered };
-    const timed = this.#isTimed ? { times: delays.own, witness: this.witness } : undefined;
+    const timed = { times: delays.own, witness: this.witness };
     const [peer, startMs] = [{ nodeId: this.nodeId, address }, delays.runningMs];
     try {
       const beat = { kind: "heartbeat", ...ends, ...order, changed, ...timed } as const;
       const reply = await exchange(this.#with, peer, beat, copyTimeoutMs / 2);
-      const alive = reply.kind === "timed" ? reply : expectReply("alive", reply);
-      const { hasReaders, incarnation, isStoreFailing } = alive;
+      const { hasReaders, incarnation, isStoreFailing, times } = expectReply("timed", reply);
       if (incarnation <= this.#leftIncarnation) return;
       this.trips.onAnswered(delays.runningMs - startMs, 2 * copyTimeoutMs);
-      this.#isTimed = alive.kind === "timed";
-      if (alive.kind === "timed") delays.hear(peer, alive.times);
+      delays.hear(peer, times);
       this.#answered = order.sequence;
       for (const { isCurrent, session } of changed) {
         if (this.#vouched.get(session) === isCurrent) this.#vouched.delete(session);
@@ -248,16 +242,9 @@ export class Link {
       this.#incarnation = incarnation;
       this.#hasReaders = hasReaders;
       this.#isStoreFailing = isStoreFailing;
-      this.isOld = false;
     } catch (error) {
       if (delays.runningMs - startMs > copyTimeoutMs / 4) this.trips.onLost();
-      if (!(error instanceof OldPeer)) return this.#onDown(messageOf(error));
-      this.#isTimed = false;
-      // The node has gone back to an earlier release, and the next heartbeat shows to which.
-      if (timed !== undefined) return this.#waker.wake();
-      this.isOld = true;
-      this.#isStoreFailing = false;
-      for (const copy of this.#copies) this.offer(copy);
+      return this.#onDown(messageOf(error));
     }
     this.why = this.#isStoreFailing ? "its store fails" : "it does not answer in time";
     [this.isUp, this.isGone, this.downMs] = [true, false, undefined];
@@ -283,9 +270,7 @@ export class Link {
         parcels.push(parcel);
         room -= bytesOf(parcel.batch.changes);
       }
-      await (this.isOld
-        ? Promise.all(parcels.map((one) => this.#send([one])))
-        : this.#send(parcels));
+      await this.#send(parcels);
     }
     this.#isSending = false;
   }

@@ -43,11 +43,6 @@ export class Members {
     this.group = descriptor.group;
   }
 
-  /** The shard knows the report events of cluster version 4. */
-  get isUpgraded(): boolean {
-    return this.#with.reports.upgraded.has(this.group);
-  }
-
   /** How many members the range could lose and still take writes. */
   get spareCount(): number {
     return this.fellows.length + 1 - this.#with.minInSync(this.#descriptor.keyspace);
@@ -126,7 +121,7 @@ export class Members {
 
   /** Whether one of the heirs has become the successor. undefined: the directory did not answer. */
   async stepDown(heirs: readonly Follower[], report: Report): Promise<boolean | undefined> {
-    for (const heir of this.isUpgraded ? heirs : []) {
+    for (const heir of heirs) {
       // The request to hand over may arrive before the answer does.
       this.heirId = heir.name.nodeId;
       const outcome = await this.report(heir, report);
@@ -200,7 +195,7 @@ export class Members {
 
   async #giveUpOn(follower: Follower): Promise<void> {
     const { stopped, storeError, timers } = this.#with;
-    for (let tries = 1; follower.isMember && this.isUpgraded && this.isIsolated; tries++) {
+    for (let tries = 1; follower.isMember && this.isIsolated; tries++) {
       if (await this.stepDownIsolated()) return sleep(timers, ISOLATION_RETRY_MS, stopped);
       const mayReachOthers = this.fellows.filter(({ link }) => !link.isGone).length > 1;
       if (!mayReachOthers || tries === ISOLATION_TRIES) break;

@@ -306,8 +306,8 @@ export class ReplicatedRange implements FollowedRange<Follower> {
       }
       why = `${successorId} did not confirm that it has every write`;
     }
-    const event = this.members.isUpgraded ? "withdrawn" : "failed";
-    void this.members.report(successor, { event, why, handOverRevision: revision }, true);
+    const report = { event: "withdrawn", why, handOverRevision: revision } as const;
+    void this.members.report(successor, report, true);
     return undefined;
   }
 
@@ -356,7 +356,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
     const isVerified = tail === undefined || this.parts.every((part) => this.#isVerified(part));
     const isProven = (isVerified || (await this.#verification.run(ended))) && !needsNoData;
     // The other half may go to a member that has one more write to both. This half needs it too.
-    if (isVerified && isOfLargerRange && this.members.isUpgraded) {
+    if (isVerified && isOfLargerRange) {
       await this.#verification.run(ended, true);
     }
     const retry = new Retry(DELAYS.store, this.#with, ended);

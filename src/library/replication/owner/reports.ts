@@ -26,8 +26,6 @@ interface Queued {
 }
 
 export class Reports {
-  /** The shards that know the events of cluster version 4. */
-  readonly upgraded: Set<GroupId> = new Set();
   readonly #with: MoverContext;
   readonly #queues = new Map<GroupId, Queued[]>();
   #gathering: Promise<void> | undefined;

@@ -26,22 +26,14 @@ export class Session {
   /** What the other node had when the session began. */
   readonly holdings: readonly SharedHolding[];
   readonly incarnation: number;
-  /** The other node runs release 0.2.0, and answers no questions. */
-  readonly isOld: boolean;
   readonly #call: Call;
   #sequence = 0;
 
-  constructor(opened: Omit<ReplyOf<"opened">, "kind">, isOld: boolean, call: Call) {
+  constructor(opened: Omit<ReplyOf<"opened">, "kind">, call: Call) {
     this.id = opened.session;
     this.holdings = opened.holdings;
     this.incarnation = opened.incarnation;
-    this.isOld = isOld;
     this.#call = call;
-  }
-
-  /** The other node runs release 0.4.0 or later. */
-  get keepsHorizon(): boolean {
-    return !this.isOld && this.id.endsWith(HORIZON_SUFFIX);
   }
 
   /** The other node knows its free space, and wants the size of a new copy before its data. */

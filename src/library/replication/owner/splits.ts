@@ -14,10 +14,7 @@ import type { DelayedSplit, ReplicatedRange } from "./replicated-range.ts";
 
 const ASKED_LOOK_MS = 2;
 const LOOK_MS = 100;
-/**
- * Longer than a client's default deadline. It ends the wait for a handler that hangs, and for a
- * member of an earlier release, which opens no session for the old bounds.
- */
+/** Longer than a client's default deadline. It ends the wait for a handler that hangs. */
 const PATIENCE_MS = 30_000;
 
 export interface SplitContext extends Pick<MoverContext, "clock" | "stopped" | "timers"> {

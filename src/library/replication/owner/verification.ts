@@ -78,7 +78,7 @@ export class Verification {
 
   /** Returns whether the directory was asked for anything. */
   async #giveWay(): Promise<boolean> {
-    const { client, owner, stopped: signal } = this.#with;
+    const { client, stopped: signal } = this.#with;
     const { descriptor, members } = this.#of;
     const { group } = members;
     for (const follower of members.fellows) {
@@ -89,13 +89,7 @@ export class Verification {
           .splitRange({ ...split, atOnce: true }, { signal })
           .catch(ignoreRefusal);
       } else if (standing?.kind !== "ahead") continue;
-      else if (!members.isUpgraded) {
-        // Before cluster version 4, giving up its own copy is an owner's only way to step down.
-        const ranges = [{ rangeId: descriptor.rangeId, epoch: descriptor.epoch }];
-        await client.ownership
-          .release({ owner, group, ranges, untrusted: true }, { signal })
-          .catch(ignoreRefusal);
-      } else if ((await this.stepDownTo(follower)) === false) {
+      else if ((await this.stepDownTo(follower)) === false) {
         this.#unfit.add(follower);
         continue;
       }

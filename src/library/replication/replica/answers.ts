@@ -49,7 +49,7 @@ export async function answer(
   return { kind: "compared", keys, nextKey };
 }
 
-/** Lists the log and then the table, so that an owner of 0.3.0 can void receipts in both. */
+/** Lists the log and then the table. */
 async function listReceipts(
   store: RangeMover,
   copy: QuestionedCopy,

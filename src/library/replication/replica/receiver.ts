@@ -176,7 +176,7 @@ export class Receiver {
 
   async #open(open: Open): Promise<Reply> {
     const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped } = this.#with;
-    const group = open.group as GroupId | undefined;
+    const group = open.group as GroupId;
     const { isBelowMinInSync: isUrgent = false, range: record } = await client.moves.getCopy(
       { group, rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
       { deadlineMs: copyTimeoutMs, signal: stopped },
@@ -210,7 +210,7 @@ export class Receiver {
         throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);
       }
       const last = this.#byKey.at(keyspace, span.startKey)?.open;
-      if (last?.epoch === epoch && (last.serial ?? 0) >= (open.serial ?? Infinity)) {
+      if (last?.epoch === epoch && last.serial >= open.serial) {
         throw new Error("a later session has been opened");
       }
       this.end(range);
@@ -233,7 +233,7 @@ export class Receiver {
         this.#sessions.set(id, session);
         this.#byKey.add(keyspace, session);
       }
-      const copies = known.flatMap((one) => this.#asCopy(one, session) ?? []);
+      const copies = known.map((one) => this.#asCopy(one, descriptor));
       return { kind: "opened", session: id, incarnation, holdings: copies };
     });
   }
@@ -251,10 +251,9 @@ export class Receiver {
     return written.status === "fulfilled";
   }
 
-  #asCopy(holding: Holding, { descriptor, open }: Inbound): Holding | undefined {
+  #asCopy(holding: Holding, descriptor: Descriptor): Holding {
     const { tail } = this.#with;
-    // An owner of 0.2.0 can revert writes when it resumes a partial copy, so it is shown none.
-    if (!isComplete(holding)) return open.serial === undefined ? undefined : holding;
+    if (!isComplete(holding)) return holding;
     const copy = { ...(tail?.sealed(holding) ?? holding), role: "copy" } as const;
     // No other copy would have stayed in sync if a process without a mover had served the range.
     return holding.mayBeBypassed === true && !this.#isMember(descriptor) ? asBypassed(copy) : copy;
@@ -310,7 +309,7 @@ export class Receiver {
       session.patch = undefined;
       session.currentAtMs = -Infinity;
     }
-    session.wasLevel ||= catchUp?.isLevel ?? batch.isCurrent;
+    session.wasLevel ||= catchUp?.isLevel === true;
     const { copyId, epoch, ownerId: nodeId } = session.open;
     const known =
       batch.isComplete && catchUp?.isLog !== false ? this.#copyOf(session, span) : undefined;
@@ -361,7 +360,7 @@ export class Receiver {
 
   /**
    * The owner's log brings every receipt with it. In any other catch-up the copy lacks what its
-   * owner has forgotten, and an owner before 0.4.0 does not say how much that is.
+   * owner has forgotten.
    */
   #horizonAfter({ namespace }: Inbound, { catchUp, reachMs = 0, span }: Batch): number {
     const { holdings, tail } = this.#with;

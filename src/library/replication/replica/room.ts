@@ -121,8 +121,7 @@ export class Room {
 
   /**
    * Needs the range's lock. If the request does not fit, this ends the session, deletes what has
-   * arrived, and throws. An owner before 0.6.0 sends no size, so its copy is accepted until it
-   * reaches the reserve.
+   * arrived, and throws.
    */
   async require<Copy extends IncomingCopy>(
     receiver: Sessions & { isLive(copy: Copy): boolean },

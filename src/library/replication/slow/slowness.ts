@@ -30,8 +30,6 @@ export interface TimedLink {
 }
 
 export class Slowness {
-  /** Those that answer with a release that would never use a slow node, even as the last resort. */
-  readonly olderShards: Set<number> = new Set();
   readonly #delays: Delays;
   readonly #warn: (error: Error) => void;
   readonly #suspicion = new Suspicion();
@@ -67,8 +65,7 @@ export class Slowness {
       this.#finding("linkMs", fastest("lowMs") ?? 0);
     // A slow node is better than none.
     const isLast = peers.size > 0 && [...peers.values()].every(({ times }) => times.isUnfit);
-    const isNeeded = isLast || this.olderShards.size > 0;
-    const hasChanged = isNeeded ? this.#suspicion.lift() : this.#suspicion.note(finding, forMs);
+    const hasChanged = isLast ? this.#suspicion.lift() : this.#suspicion.note(finding, forMs);
     const linkMs = fastest("highMs");
     const latest = links.map(
       ({ nodeId, trips }) => trips.samples.lastMs + (peers.get(nodeId)?.times.storeMs ?? 0),

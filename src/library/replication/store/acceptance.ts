@@ -5,7 +5,7 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
-import { FOREIGN_STORE, NODE_NAMES_VERSION } from "../../../common/base/cluster-version.ts";
+import { FOREIGN_STORE } from "../../../common/base/cluster-version.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { CheckInAnswer, KeyspaceRecord, RangeRecord } from "../../../common/wire/api.ts";
 import { isWhole } from "../holdings/holding.ts";
@@ -13,7 +13,7 @@ import type { MoverContext } from "../ports.ts";
 import { namespaceOf } from "../range-mover.ts";
 import type { StoreIdentity } from "./identity.ts";
 
-interface Parts extends Pick<MoverContext, "epochs" | "holdings" | "owner" | "warn"> {
+interface Parts extends Pick<MoverContext, "holdings" | "owner" | "warn"> {
   readonly identity: StoreIdentity;
   readonly keyspaces: {
     get(name: string): KeyspaceRecord | undefined;
@@ -27,8 +27,6 @@ interface Parts extends Pick<MoverContext, "epochs" | "holdings" | "owner" | "wa
 export class StoreAcceptance {
   readonly #with: Parts;
   #identity: StoreIdentity;
-  /** The ranges whose data a grant has asked for, while the store was not accepted. */
-  readonly #askedIds = new Set<string>();
 
   constructor(parts: Parts) {
     this.#with = parts;
@@ -73,14 +71,9 @@ export class StoreAcceptance {
     if (this.#identity.kind !== "unaccepted") return;
     const onRecorded = (): void => {
       this.#identity = { kind: "own" };
-      this.#askedIds.clear();
       this.#with.onAccepted();
     };
     await this.#identity.accept().then(onRecorded, this.#with.warn);
-  }
-
-  onDataAsked({ descriptor }: RangeRecord): void {
-    if (this.#identity.kind === "unaccepted") this.#askedIds.add(descriptor.rangeId);
   }
 
   /** Why the node must give up each of these grants, by range id. */
@@ -90,10 +83,7 @@ export class StoreAcceptance {
   ): Promise<ReadonlyMap<string, string>> {
     await this.#readKeyspaces();
     const risky = records.filter((record) => this.#needsOwnStore(record));
-    if (risky.length > 0 && (await this.#checkIn(group)).knowsStores !== true) {
-      // This shard cannot record an acceptance, so the grant itself has to show it.
-      if (risky.some((record) => this.#isReOnboarded(record))) await this.accept();
-    }
+    if (risky.length > 0) await this.#checkIn(group);
     const { warning } = this;
     const ids = warning === undefined ? [] : risky.map(({ descriptor }) => descriptor.rangeId);
     return new Map(ids.map((id) => [id, `range ${id} is given up: ${warning}`]));
@@ -109,10 +99,9 @@ export class StoreAcceptance {
       if (this.#identity.kind === "unaccepted") await this.#identity.noteRefill(keyspace);
       return;
     }
-    const { knowsStores } = await this.#checkIn(descriptor.group);
+    await this.#checkIn(descriptor.group);
     if (this.isOwn) return;
-    const when = knowsStores === true ? "" : ` at cluster version ${NODE_NAMES_VERSION}`;
-    const remedy = `mount its volume, or accept the store with \`${this.#command}\`${when}`;
+    const remedy = `mount its volume, or accept the store with \`${this.#command}\``;
     throw new Error(`its store was replaced, and takes no sole copy; ${remedy}`);
   }
 
@@ -121,10 +110,9 @@ export class StoreAcceptance {
   }
 
   /** Resolves when an acceptance that the shard has is recorded here too. */
-  async #checkIn(group: GroupId): Promise<CheckInAnswer> {
+  async #checkIn(group: GroupId): Promise<void> {
     const answer = await this.#with.checkIn(group);
     if (answer.isStoreAccepted === true) await this.accept();
-    return answer;
   }
 
   #readKeyspaces(): Promise<void> {
@@ -139,12 +127,5 @@ export class StoreAcceptance {
     if (this.foreignError !== undefined) return true;
     const namespace = namespaceOf({ keyspace, epochFloor });
     return minInSync < 2 && !isWhole(span, this.#with.holdings.within({ namespace, span }));
-  }
-
-  /** Only after an operator's act does a range that had data ask for none. */
-  #isReOnboarded({ descriptor, epochFloor }: RangeRecord): boolean {
-    const { keyspace, rangeId, span } = descriptor;
-    const wasOwned = this.#with.epochs.highWater(keyspace, span) > (epochFloor ?? 0);
-    return wasOwned || this.#askedIds.has(rangeId);
   }
 }

@@ -201,7 +201,7 @@ export class StagedPatch {
   }
 }
 
-/** A store that was written for 0.2.0 may keep the first receipt of an id, and not the last. */
+/** A faulty store may keep the first receipt of an id, and not the last. */
 export async function ignoresVoids(
   store: RangeMover,
   changes: readonly Change[],

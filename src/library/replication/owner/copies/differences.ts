@@ -31,8 +31,7 @@ export async function differenceByTrail(
       let touched: Touched | undefined;
       if (isAhead(ours, theirs))
         touched = await touchedSince(store, { namespace, span }, trail, theirs);
-      else if (!session.isOld)
-        ({ touched } = await session.ask({ kind: "touched", span, since: ours }, "touched"));
+      else ({ touched } = await session.ask({ kind: "touched", span, since: ours }, "touched"));
       if (touched === undefined) return undefined;
       found.push(touched);
     }

@@ -35,9 +35,6 @@ const RECEIPTS_AT_ONCE = 64;
 /** How often a catch-up may skip a lost part of the log without getting a page further. */
 const SKIPS_MAX = 8;
 
-/** The copies of each range that are known to be partial. Their followers' signals name them. */
-const partialCopies = new WeakMap<Claim, Set<AbortSignal>>();
-
 /** The copy cannot be brought level, and trying again would not help. */
 export class Diverged extends Error {
   override readonly name = "Diverged";
@@ -53,8 +50,6 @@ export interface FeedParts {
   readonly claim: Claim;
   readonly session: Session;
   readonly progress: Progress;
-  /** The copy is no longer fed, in this session or any other. */
-  readonly ended: AbortSignal;
   /** The last position up to which the range is known to have had no write after this one. */
   readonly skipQuiet: (position: number) => number;
   /** Resolves when the whole range may be read. */
@@ -86,16 +81,13 @@ export class Feed {
   #heldBackBytes = 0;
   #hasStartedOver = false;
   #skips = 0;
-  readonly #partial: Set<AbortSignal>;
+  /** The copy was partial when the session began, and has not been level since. */
+  #isPartial: boolean;
 
   constructor(parts: FeedParts) {
     this.#with = parts;
     this.#isComplete = isWhole(parts.range.span, parts.session.holdings);
-    this.#partial = partialCopies.get(parts.claim) ?? new Set();
-    partialCopies.set(parts.claim, this.#partial);
-    for (const one of this.#partial) if (one.aborted) this.#partial.delete(one);
-    if (this.#isComplete) this.#partial.delete(parts.ended);
-    else this.#partial.add(parts.ended);
+    this.#isPartial = !this.#isComplete;
   }
 
   get isCopying(): boolean {
@@ -124,7 +116,7 @@ export class Feed {
       this.#nextKey = remainingKey(copy?.nextKey, range.span);
       const hasBegun =
         this.#nextKey === undefined || !bytesEqual(this.#nextKey, range.span.startKey);
-      return hasBegun && !session.isOld ? undefined : this.#startOver();
+      return hasBegun ? undefined : this.#startOver();
     }
     const touched = this.#isComplete
       ? await differenceByTrail(tail.store, session, claim.bases)
@@ -158,7 +150,6 @@ export class Feed {
     // A frame repeats the namespace for each change.
     const frameBytes = bytes + changes.length * range.namespace.length;
     if (this.#heldBackBytes > 0 && this.#heldBackBytes + frameBytes > limits.patchBytes) {
-      this.#beforeLargePatch();
       this.#isComplete = false;
       await this.#send(range.span.startKey, false);
     }
@@ -171,22 +162,12 @@ export class Feed {
     }
     if (isLevel) {
       this.#mode = "log";
-      this.#partial.delete(this.#with.ended);
+      this.#isPartial = false;
     }
     progress.totalBytes = Math.max(this.isCopying ? progress.totalBytes : 0, progress.copiedBytes);
     progress.appliedBytes += bytesOf(page.changes);
     progress.changedBytes = progress.appliedBytes + page.backlogBytes;
     return { isLevel, bytes };
-  }
-
-  /** A node of 0.3.0 cannot stage, so the members on such nodes become partial one at a time. */
-  #beforeLargePatch(): void {
-    const { ended, isAwaited, session } = this.#with;
-    if (session.keepsHorizon) return;
-    if (isAwaited() && [...this.#partial].some((one) => one !== ended && !one.aborted)) {
-      throw new Error("it needs a large patch, and stays complete until the other copies are");
-    }
-    this.#partial.add(ended);
   }
 
   /** Replaces the log after a position by the keys that it touched. False: they are not known. */
@@ -206,7 +187,7 @@ export class Feed {
   async #send(nextKey: Bytes | undefined, isLevel: boolean): Promise<void> {
     const { claim, isLeaseHeld, range, session, tail } = this.#with;
     const isLog = this.#mode === "log";
-    const reachMs = isLog || !session.keepsHorizon ? undefined : await tail.horizon.reachMs(range);
+    const reachMs = isLog ? undefined : await tail.horizon.reachMs(range);
     const { forks = [], version } = claim.holding;
     const changes = this.#heldBack;
     [this.#heldBack, this.#heldBackBytes] = [[], 0];
@@ -220,23 +201,18 @@ export class Feed {
       nextKey,
       isComplete: this.#isComplete,
       isCurrent: isLevel && isLeaseHeld(),
-      catchUp: session.isOld ? undefined : { base, forks, isLog, isLevel },
+      catchUp: { base, forks, isLog, isLevel },
       reachMs,
     } as const;
-    const mayBeStaged =
-      !batch.isComplete && session.keepsHorizon && !this.#partial.has(this.#with.ended);
+    const mayBeStaged = !batch.isComplete && !this.#isPartial;
     await (mayBeStaged ? session.stage(batch) : session.send(batch));
   }
 
   /** Goes through the whole range. Data that the copy has already is compared, and never erased. */
   async #startOver(): Promise<void> {
-    const { isAwaited, range, session, tail } = this.#with;
-    if (session.isOld && isAwaited()) {
-      throw new Diverged("its data differs from the owner's, so it has to be copied afresh");
-    }
+    const { range, session, tail } = this.#with;
     await this.#with.beforeScan();
-    const hasData = session.holdings.some((one) => isComplete(one) || one.role === "partial");
-    const isFresh = session.isOld || !hasData;
+    const isFresh = !session.holdings.some((one) => isComplete(one) || one.role === "partial");
     if (isFresh) await session.send({ kind: "reset" });
     this.#mode = isFresh ? "fresh" : "compare";
     this.#isComplete &&= !isFresh;

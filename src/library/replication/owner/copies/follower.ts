@@ -174,8 +174,7 @@ export class Follower implements LinkedCopy {
     const { outbox, session } = live;
     const { namespace, span } = this.#of.range;
     const taken = outbox.take(maxBytes, this.#with.tail?.position(namespace) ?? 0);
-    const isCurrent = session.isOld && outbox.isEmpty && this.#of.isLeaseHeld();
-    const state = { span, nextKey: undefined, isComplete: true, isCurrent, ...taken };
+    const state = { span, nextKey: undefined, isComplete: true, isCurrent: false, ...taken };
     return {
       batch: { kind: "batch", session: session.id, sequence: session.nextSequence(), ...state },
       settle: (refusal) => {
@@ -253,18 +252,17 @@ export class Follower implements LinkedCopy {
   async #open(): Promise<Session> {
     const { descriptor, parts: holdings, range } = this.#of;
     const { epoch, span } = descriptor;
-    const { isOld } = this.link;
     const sender = {
       ownerId: this.#with.owner.nodeId,
-      serial: isOld ? undefined : ++this.#with.links.openCount,
-      group: isOld ? undefined : descriptor.group,
+      serial: ++this.#with.links.openCount,
+      group: descriptor.group,
     };
     const open = { kind: "open", ...this.name, ...sender, epoch, span, holdings } as const;
     const opened = expectReply("opened", await this.#call(open));
     const theirs = opened.holdings.filter(({ namespace }) => namespace === range.namespace);
     // The new process may have started from an old image, so reads must wait until it is level.
     if (opened.incarnation !== this.incarnation) this.acknowledged = -1;
-    return new Session({ ...opened, holdings: theirs }, isOld, (request) => this.#call(request));
+    return new Session({ ...opened, holdings: theirs }, (request) => this.#call(request));
   }
 
   async #readCopy(): Promise<GetCopyAnswer> {
@@ -284,7 +282,6 @@ export class Follower implements LinkedCopy {
     const feed = new Feed({
       ...parts,
       limits: this.#with.limits,
-      ended: signal,
       skipQuiet: (position) => this.#of.skipQuiet(this.name.nodeId, position),
       beforeScan: async () => {
         if (!this.isMember) return;

@@ -43,8 +43,7 @@ export class ReceiptCopy {
     this.#store = store;
     this.#range = range;
     this.#session = session;
-    // At a node of 0.3.0, old receipts would push the recent ones out of the log.
-    this.#hasMoreOfOurs = store.receiptTable !== undefined && session.keepsHorizon;
+    this.#hasMoreOfOurs = store.receiptTable !== undefined;
   }
 
   get isDone(): boolean {

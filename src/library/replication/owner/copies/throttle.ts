@@ -137,7 +137,6 @@ export class Throttle {
     void this.#ask("none");
   }
 
-  /** A node before 0.4.0 refuses the question, and counts as idle. */
   async #ask(need: CopyNeed): Promise<void> {
     const { copyTimeoutMs, owner } = this.#with;
     const { address = "", nodeId } = this.#link;
