@@ -1,11 +1,12 @@
 // Parsers of option values that several verbs share. Each throws commander's own error for a bad
 // value, so that the message names the option.
 import { InvalidArgumentError } from "commander";
+import { durationToText } from "../../common/base/text/duration-text.ts";
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
 /** Node fires a timer of more than 24.8 days at once. */
-const WAIT_DAYS_MAX = 24;
+const WAIT_MS_MAX = 24 * UNIT_MS.d;
 const SRV_NAME = /^srv:[\w.-]+$/;
 const PORT_MAX = 65_535;
 
@@ -22,12 +23,17 @@ export function parseDurationMs(text: string): number {
   throw new InvalidArgumentError("Give a duration above zero, for example 500ms, 5s or 2m.");
 }
 
-/** A duration that the command itself waits for. */
-export function parseWaitMs(text: string): number {
-  const ms = parseDurationMs(text);
-  if (ms <= WAIT_DAYS_MAX * UNIT_MS.d) return ms;
-  throw new InvalidArgumentError(`Give at most ${WAIT_DAYS_MAX}d.`);
+/** The parser of a duration above zero and up to a limit. */
+export function durationUpTo(maxMs: number): (text: string) => number {
+  return (text) => {
+    const ms = parseDurationMs(text);
+    if (ms <= maxMs) return ms;
+    throw new InvalidArgumentError(`Give at most ${durationToText(maxMs)}.`);
+  };
 }
+
+/** A duration that the command itself waits for. */
+export const parseWaitMs: (text: string) => number = durationUpTo(WAIT_MS_MAX);
 
 /** "host:port,host:port" as a list; "srv:NAME" stands for the servers of that name in the DNS. */
 export function parseEndpoints(text: string): readonly string[] {

@@ -1,10 +1,10 @@
 // `cadastre balancer status | plan | pause | resume | spread`: what the balancer does and would do,
 // and the operator's controls.
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { printableLine } from "../../common/base/text/printable.ts";
 import type { GetBalancerAnswer } from "../../common/wire/api.ts";
 import { PAUSE_MS_MAX } from "../../common/wire/limits.ts";
-import { parseDurationMs } from "../flags/arguments.ts";
+import { durationUpTo } from "../flags/arguments.ts";
 import type { CliContext, CommandModule, JsonValue } from "../context.ts";
 import { addSpreadVerb } from "./bounds/spread-span.ts";
 import { findKeyspace } from "./directory/keyspaces.ts";
@@ -47,7 +47,7 @@ export function balancerCommand(world: VerbWorld): CommandModule {
       const pause = balancer
         .command("pause")
         .description("Stop balancing all keyspaces for a while. Failover and drains go on.")
-        .requiredOption("--for <duration>", "how long, at most 7 days", parsePause)
+        .requiredOption("--for <duration>", "how long, at most 7 days", durationUpTo(PAUSE_MS_MAX))
         .action((options: { for: number }) => setPause(world, context, options.for));
       addExamples(pause, [
         pauseExample,
@@ -64,12 +64,6 @@ export function balancerCommand(world: VerbWorld): CommandModule {
       addSpreadVerb(balancer, world, context);
     },
   };
-}
-
-function parsePause(text: string): number {
-  const ms = parseDurationMs(text);
-  if (ms > 0 && ms <= PAUSE_MS_MAX) return ms;
-  throw new InvalidArgumentError("Give at most 7d.");
 }
 
 async function setPause(world: VerbWorld, context: CliContext, durationMs: number): Promise<void> {

@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Revision } from "../../../common/base/brands.ts";
 import { MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } from "../../../common/wire/limits.ts";
-import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
+import { durationUpTo, parseWholeNumber } from "../../flags/arguments.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import { parseName } from "../directory/options.ts";
 import { tokenOption } from "../directory/positions.ts";
@@ -11,7 +11,6 @@ import { addExamples } from "../../messages/help.ts";
 import { estimate, estimateFields } from "./estimate.ts";
 import { MoveVerbs, type ListOptions, type MoveOptions, type StartOptions } from "./move-verbs.ts";
 import { parsePositiveRate, parseRate, parseSize } from "./sizes.ts";
-import { durationToText } from "../../render/duration.ts";
 import { fieldLines } from "../../render/table.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 import { reasonOption } from "../history/options.ts";
@@ -122,12 +121,4 @@ function parseMoveId(text: string): Revision {
   const id = /^\d{1,16}$/.test(text) ? Number(text) : 0;
   if (id > 0 && Number.isSafeInteger(id)) return id as Revision;
   throw new InvalidArgumentError("Give a move id as `move list` prints it.");
-}
-
-function durationUpTo(maxMs: number): (text: string) => number {
-  return (text) => {
-    const ms = parseDurationMs(text);
-    if (ms <= maxMs) return ms;
-    throw new InvalidArgumentError(`Give at most ${durationToText(maxMs)}.`);
-  };
 }

@@ -9,7 +9,7 @@ import {
 } from "../../sidecar/limits.ts";
 import type { MemoryKind } from "../../sidecar/memory/modes.ts";
 import type { TlsMode } from "../../sidecar/port-tls.ts";
-import { parseAddress, parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
+import { parseAddress, durationUpTo, parseWholeNumber } from "../../flags/arguments.ts";
 import { parseName } from "../directory/options.ts";
 import { parseSize } from "../move/sizes.ts";
 import { addKeyFlags, type KeyFlags } from "./key-flags.ts";
@@ -106,11 +106,7 @@ export function parsePath(text: string): string {
   );
 }
 
-export function parseTimeMs(text: string): number {
-  const ms = parseDurationMs(text);
-  if (ms <= DURATION_MS_MAX) return ms;
-  throw new InvalidArgumentError("Give at most 24h.");
-}
+export const parseTimeMs: (text: string) => number = durationUpTo(DURATION_MS_MAX);
 
 function parseReplay(text: string): number {
   const bytes = parseSize(text);
