@@ -28,6 +28,9 @@ const CACHED_ENTRIES = ["index", "client-grpc", "fence-grpc", "level", "testing"
 /** Modules that run now, and are replaced with the values of their exports. */
 const PRECOMPUTED = /[\\/]precomputed[\\/][^\\/]+\.ts$/;
 
+/** It needs one function of a large library, and every process loads it. */
+const SHAKEN = /[\\/]common[\\/]text[\\/]decode\.ts$/;
+
 /** In a user's own bundle there may be no file name, and then there is no URL. */
 const OWN_URL =
   'typeof __filename === "string" ? require("node:url").pathToFileURL(__filename).href : undefined';
@@ -39,11 +42,12 @@ const REQUIRED_PART = /(?<=^|^const \S+ = )require\("\.\/[^"]+"\)/gm;
 
 const SHARED = { cwd: ROOT, platform: "node", external: isExternal };
 
-/** By itself, Zod loads a hundred files. Commander is an ES module, which some loaders refuse. */
-const BUNDLED = ["commander", "zod"];
+/** By itself, Zod loads a hundred files. The others are ES modules, which some loaders refuse. */
+const BUNDLED = ["@exodus/bytes", "commander", "zod"];
 
 function isExternal(id) {
-  return !BUNDLED.includes(id) && !id.startsWith(".") && !path.isAbsolute(id);
+  const isBundled = BUNDLED.some((name) => id === name || id.startsWith(`${name}/`));
+  return !isBundled && !id.startsWith(".") && !path.isAbsolute(id);
 }
 
 function entries() {
@@ -70,6 +74,13 @@ async function valuesOf(module, folder) {
   fs.rmSync(file);
   const textOf = (value) => JSON.stringify(JSON.stringify(value));
   return values.map(([name, value]) => `export const ${name} = JSON.parse(${textOf(value)});\n`);
+}
+
+/** The module with only what it uses of its imports. */
+async function shaken(input) {
+  const treeshake = { moduleSideEffects: false };
+  const { output } = await build({ ...SHARED, input, treeshake, write: false });
+  return output[0].code;
 }
 
 /**
@@ -108,6 +119,7 @@ async function bundle(folder) {
     treeshake: false,
     plugins: [
       precompute,
+      { name: "shaken", load: { filter: { id: SHAKEN }, handler: shaken } },
       { name: "plain-exports", renderChunk: withPlainExports },
       { name: "cached-parts", renderChunk: withCachedParts },
     ],
@@ -133,7 +145,7 @@ async function bundle(folder) {
   });
   for (const name of BUNDLED) {
     const license = path.join(ROOT, "node_modules", name, "LICENSE");
-    fs.cpSync(license, path.join(folder, `bundle/LICENSE-${name}`));
+    fs.cpSync(license, path.join(folder, `bundle/LICENSE-${name.replace(/^@(.*)\//, "$1-")}`));
   }
   // This also makes the declarations those of CommonJS, which both kinds of project can import.
   fs.writeFileSync(path.join(folder, "package.json"), '{ "type": "commonjs" }\n');

@@ -11,7 +11,7 @@ import {
   MAP_FORMATS,
   tiles,
 } from "../../src/cli/importers/imported-map.ts";
-import { decodeText, NotTextError } from "../../src/cli/importers/text/decode.ts";
+import { decodeText, NotTextError } from "../../src/common/text/decode.ts";
 import { generateMap } from "../fixtures/generate-map.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed, inPieces } from "./damage.ts";
 

@@ -142,6 +142,13 @@ test.each([
   expect(kindsOf(importDetected(text), "error")).toEqual([]);
 });
 
+test("a key with a byte that is not UTF-8 is refused", () => {
+  const text = 'start_key\tend_key\nNULL\t/"köln"\n/"köln"\tNULL\n';
+  expect(kindsOf(importDetected(text), "error")).toEqual([]);
+  const map = importDetected(Buffer.from(text, "latin1"));
+  expect(findingsOf(map, "malformedLine")[0]?.message).toContain("not UTF-8");
+});
+
 test("an index's edge within a key is reported only as WITH INDEXES", () => {
   const text = repeatedBy("index_id").replace("| /9", "| …/…/<IndexMax>");
   expect(kindsOf(importDetected(text), "error")).toEqual(["otherFormat"]);

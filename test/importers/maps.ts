@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { detectFormat } from "../../src/cli/importers/detect-format.ts";
 import { importMap } from "../../src/cli/importers/import-map.ts";
-import { decodeText } from "../../src/cli/importers/text/decode.ts";
+import { decodeText } from "../../src/common/text/decode.ts";
 import type { Finding, Severity } from "../../src/cli/importers/findings.ts";
 import type { ImportedMap } from "../../src/cli/importers/imported-map.ts";
 import { spanName } from "../../src/cli/importers/span-name.ts";

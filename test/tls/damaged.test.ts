@@ -2,7 +2,8 @@
 // reader, never grant more than the undamaged one, and are never quoted.
 import * as jose from "jose";
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import {
@@ -11,9 +12,10 @@ import {
   VERIFYING_MAX,
 } from "../../src/directory/server/transport/auth/tokens.ts";
 import { identityInNames, identityToUri, toIdentity } from "../../src/common/tls/identity.ts";
-import { TlsError } from "../../src/common/tls/read-text.ts";
+import { readTextSync, TlsError } from "../../src/common/tls/read-text.ts";
 import { Revocations, serialEntry } from "../../src/common/tls/revocations.ts";
 import { TlsFiles } from "../../src/common/tls/tls-files.ts";
+import { testFolder } from "../kit/folders.ts";
 import { Pki } from "./pki.ts";
 
 const RUNS = { seed: Number(process.env["SEED"] ?? 32), numRuns: 400 };
@@ -22,6 +24,15 @@ const keySet = readFileSync(pki.keySet, "utf8");
 const RULES = { audience: "cadastre", issuer: "us" };
 
 afterAll(() => [pki, foreign].forEach((one) => one.remove()));
+
+test("a credential in UTF-16 is read after a byte order mark, and refused without one", () => {
+  const text = readFileSync(pki.ca, "utf8");
+  const file = path.join(testFolder(), "ca.pem");
+  writeFileSync(file, Buffer.from(`\ufeff${text}`, "utf16le").swap16());
+  expect(readTextSync(file)).toBe(text);
+  writeFileSync(file, text, "utf16le");
+  expect(() => readTextSync(file)).toThrow(/byte order mark; save it as UTF-8/);
+});
 
 /** The text with a few characters replaced, inserted or removed, or with its end cut off. */
 function damaged(text: string): fc.Arbitrary<string> {

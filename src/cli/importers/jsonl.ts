@@ -16,10 +16,9 @@ import type { ParsedMap } from "./assemble.ts";
 import { type FindingList, linesToText } from "./findings.ts";
 import { type ImportedMap, type ImportedRange, sharingStart } from "./imported-map.ts";
 import { MapSize } from "./limits.ts";
-import { type Line, linesOf, peek, type TextInput, wholeLine } from "./lines.ts";
+import { checkDecoded, type Line, linesOf, peek, type TextInput, wholeLine } from "./lines.ts";
 import { checkOwnerName } from "./owner-name.ts";
 import { invertedText } from "./span-name.ts";
-import { INVALID_BYTE, INVALID_KEY_REMEDY, NotTextError } from "./text/decode.ts";
 import { jsonObjects, parseFields } from "./text/json-objects.ts";
 import { isNoise, withoutEscapeSequences, withoutMargins } from "./text/terminal.ts";
 
@@ -99,9 +98,7 @@ function* dataLines(input: TextInput): Generator<Line> {
     const isSkipped =
       !/^\s*["{[]\s*["{]/.test(text) && (/^\s*#/.test(text) || isNoise(text.trim()));
     if (isSkipped && !line.isFragment) continue;
-    if (INVALID_BYTE.test(text)) {
-      throw new NotTextError(`is not UTF-8 text at line ${line.number}`, INVALID_KEY_REMEDY);
-    }
+    checkDecoded(line);
     yield { ...line, text };
   }
 }

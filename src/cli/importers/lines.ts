@@ -5,6 +5,7 @@
  * mark at the start of a line is dropped, because concatenated files have one for each part.
  */
 
+import { INVALID_BYTE, NotTextError } from "../../common/text/decode.ts";
 import { limitExceeded, LINE_CHARS_MAX, TEXT_CHARS_MAX } from "./limits.ts";
 
 /** A text, or its pieces in order; the pieces need not end at line ends. */
@@ -18,6 +19,15 @@ export interface Line {
   readonly isEnded: boolean;
   /** Set on each fragment of a line that is longer than LINE_CHARS_MAX. */
   readonly isFragment?: true;
+}
+
+/** For a line that may hold a key. Throws NotTextError if a byte of it did not decode. */
+export function checkDecoded({ number, text }: Pick<Line, "number" | "text">): void {
+  if (!text.includes(INVALID_BYTE)) return;
+  throw new NotTextError(
+    `is not UTF-8 text at line ${number}`,
+    String.raw`save the file as UTF-8, and write a binary key as hex:ff00 or \xff\x00`,
+  );
 }
 
 /** Long lines come in fragments; a reader that needs whole lines calls {@link wholeLine}. */

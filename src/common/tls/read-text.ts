@@ -4,6 +4,7 @@
 
 import { readFileSync, type Stats, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
+import { decodeWhole, NotTextError } from "../text/decode.ts";
 
 /** Room for an operating system's whole bundle of authorities. */
 export const CREDENTIAL_FILE_BYTES_MAX: number = 1024 * 1024;
@@ -16,7 +17,7 @@ export class TlsError extends Error {
 export function readTextSync(path: string): string {
   try {
     checkFile(statSync(path), path);
-    return decode(readFileSync(path));
+    return decodeWhole(readFileSync(path));
   } catch (error) {
     throw readError(error, path);
   }
@@ -25,7 +26,7 @@ export function readTextSync(path: string): string {
 export async function readText(path: string): Promise<string> {
   try {
     checkFile(await stat(path), path);
-    return decode(await readFile(path));
+    return decodeWhole(await readFile(path));
   } catch (error) {
     throw readError(error, path);
   }
@@ -44,15 +45,10 @@ function checkFile(stats: Stats, path: string): void {
   throw new TlsError(`${path} is larger than ${CREDENTIAL_FILE_BYTES_MAX} bytes; check the path`);
 }
 
-/** Drops a byte order mark. PowerShell's `>` writes UTF-16. */
-function decode(bytes: Buffer): string {
-  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(
-    bytes,
-  );
-}
-
 function readError(error: unknown, path: string): TlsError {
   if (error instanceof TlsError) return error;
+  if (error instanceof NotTextError)
+    return new TlsError(`${path} ${error.message}; save it as UTF-8, with certificates in PEM`);
   // A caller who passes a key instead of its path must not find it in a log.
   if (path.includes("-----BEGIN") || /(?:^|\/)eyJ[\w-]+\./.test(path)) {
     return new TlsError("a credential was given instead of a path; give the path of its file");

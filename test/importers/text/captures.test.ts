@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type ImportedMap, isImportable } from "../../../src/cli/importers/imported-map.ts";
-import { decodeText, NotTextError } from "../../../src/cli/importers/text/decode.ts";
+import { decodeText, NotTextError } from "../../../src/common/text/decode.ts";
 import { generateMap } from "../../fixtures/generate-map.ts";
 import { findingsOf, fixture, importDetected } from "../maps.ts";
 
@@ -33,9 +33,8 @@ const eachLine = (before: string, after: string) => (text: string) =>
 const CAPTURES: readonly Capture[] = [
   ["UTF-16LE with a mark", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
   ["UTF-16BE with a mark", (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
-  ["UTF-16LE without a mark", (text) => Buffer.from(text, "utf16le")],
-  ["UTF-16BE without a mark", (text) => Buffer.from(text, "utf16le").swap16()],
   ["a Latin-1 prompt", (text) => Buffer.from(`jörg@db:~$ cat map\n${text}`, "latin1")],
+  ["a zero byte from a terminal", (text) => `${text.trimEnd()}\n\0\n`],
   ["CR line ends", (text) => text.replaceAll("\n", "\r")],
   ["CR CR LF line ends", (text) => text.replaceAll("\n", "\r\r\n")],
   ["indentation and trailing spaces", eachLine("    ", "  ")],
@@ -97,7 +96,7 @@ test("bytes may be cut into chunks anywhere", async () => {
   const encodings = fc.constantFrom<BufferEncoding>("utf8", "utf16le");
   await fc.assert(
     fc.property(texts, encodings, fc.integer({ min: 1, max: 7 }), (text, encoding, size) => {
-      const bytes = Buffer.from(`ab${text}`, encoding);
+      const bytes = Buffer.from(`\ufeffab${text}`, encoding);
       const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>
         bytes.subarray(at * size, (at + 1) * size),
       );
@@ -107,6 +106,8 @@ test("bytes may be cut into chunks anywhere", async () => {
 });
 
 test.each([
+  ["UTF-16LE without a mark", "6100".repeat(20)],
+  ["UTF-16BE without a mark", "00610062"],
   ["gzip", "1f8b0800"],
   ["UTF-32", "fffe000061000000"],
   ["a program", "7f454c460200ff00"],

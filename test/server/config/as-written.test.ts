@@ -33,11 +33,18 @@ test.each([
   ["UTF-8 with a mark and CRLF", Buffer.from(`\ufeff${TEXT.replaceAll("\n", "\r\n")}`)],
   ["CR line ends", Buffer.from(TEXT.replaceAll("\n", "\r"))],
   ["UTF-16LE with a mark", Buffer.from(`\ufeff${TEXT}`, "utf16le")],
-  ["UTF-16LE", Buffer.from(TEXT, "utf16le")],
   ["UTF-16BE with a mark", Buffer.from(`\ufeff${TEXT}`, "utf16le").swap16()],
-  ["UTF-16BE", Buffer.from(TEXT, "utf16le").swap16()],
 ])("a file in %s reads like a plain one", async (_name, bytes) => {
   expect(await read(bytes)).toEqual({ ok: true, value: TEXT });
+});
+
+test("UTF-16 without a mark is refused, with the remedy", async () => {
+  expect(await read(Buffer.from(TEXT, "utf16le"))).toMatchObject({
+    error: {
+      message: expect.stringContaining("byte order mark") as string,
+      remedy: expect.stringContaining("save it as UTF-8") as string,
+    },
+  });
 });
 
 test("a file at the size limit is read, and a larger or endless one is refused by name", async () => {

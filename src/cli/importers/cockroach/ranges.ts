@@ -7,6 +7,7 @@ import { type Bytes, bytesToHex, compareBytes, EMPTY_BYTES } from "../../../comm
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { isValidSpan } from "../../../common/base/span.ts";
 import { cockroachKey } from "../../../common/keys/cockroach.ts";
+import { INVALID_BYTE } from "../../../common/text/decode.ts";
 import type { ParsedMap } from "../assemble.ts";
 import { type FindingList, linesToText, MapRejected } from "../findings.ts";
 import { type ImportedRange, replicasPerRange, sharingStart } from "../imported-map.ts";
@@ -159,6 +160,7 @@ function readBound({ cells }: Row, side: "start" | "end"): Result<Bytes | undefi
   if (cell === undefined) return failed(`no column ${side}_key or ${side}_pretty: select one`);
   const text = cell.replace(/^(?:…|\.{3})(?=.)/, "");
   if (OPEN[side].test(text)) return ok(undefined);
+  if (text.includes(INVALID_BYTE)) return failed(`the ${side} key is not UTF-8: save it as UTF-8`);
   const key = cockroachKey(text);
   if (key !== undefined) return ok(key);
   return failed(

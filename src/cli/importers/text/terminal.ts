@@ -15,13 +15,13 @@ const PROSE_CHARS_MAX = 1_000;
 // oxlint-disable-next-line no-control-regex -- escape sequences start with a control character
 const ESCAPE_SEQUENCE = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()].|[=>])/g;
 
-/** Applied in order. The C1 controls stand for the dashes and quotes of Windows-1252. */
+/** Applied in order. A byte that did not decode is mostly the no-break space of Windows-1252. */
 const REPLACEMENTS: readonly (readonly [RegExp, string])[] = [
-  [/[\p{Pd}\u2212\x96\x97─━═]/gu, "-"],
-  [/[“”„\x93\x94]/g, '"'],
+  [/[\p{Pd}\u2212─━═]/gu, "-"],
+  [/[“”„]/g, '"'],
   [/[│┃║]/g, "|"],
   [/[\u2500-\u257f]/g, "+"],
-  [/\p{Z}/gu, " "],
+  [/[\p{Z}\ufffd]/gu, " "],
   [/(?!\t)[\p{Cc}\p{Cf}]/gu, ""],
 ];
 
@@ -123,11 +123,8 @@ export function openListing(
 
 function toPlainText(text: string): string {
   if (!/[^\t -~]/.test(text)) return text;
-  const latin1 = withoutEscapeSequences(text).replaceAll(/[\udc80-\udcff]/gu, (byte) =>
-    String.fromCharCode(byte.charCodeAt(0) - 0xdc00),
-  );
   return REPLACEMENTS.reduce(
     (result, [pattern, replacement]) => result.replaceAll(pattern, replacement),
-    latin1.normalize("NFKC"),
+    withoutEscapeSequences(text).normalize("NFKC"),
   );
 }

@@ -2,7 +2,7 @@
 // whole input in memory. The reads are synchronous: nothing else runs while a verb parses.
 import { closeSync, openSync, readSync } from "node:fs";
 import path from "node:path";
-import { decodeText, NotTextError } from "../../importers/text/decode.ts";
+import { decodeText, NotTextError } from "../../../common/text/decode.ts";
 import type { CliContext } from "../../context.ts";
 import { usageError } from "../../messages/failure.ts";
 

@@ -1,8 +1,7 @@
 // The text of a new keyspace's boundaries, from --split-at or from a --split-file as an editor or
 // a shell saved it. split-keys.ts turns the text into keys.
 import { MapRejected } from "../../importers/findings.ts";
-import { linesOf, wholeLine } from "../../importers/lines.ts";
-import { INVALID_BYTE, INVALID_KEY_REMEDY, NotTextError } from "../../importers/text/decode.ts";
+import { checkDecoded, linesOf, wholeLine } from "../../importers/lines.ts";
 import { BULK_BYTES_MAX, SPLIT_KEYS_MAX } from "../../../common/wire/limits.ts";
 import type { CliContext } from "../../context.ts";
 import { lostBytesError } from "../directory/options.ts";
@@ -16,7 +15,7 @@ const FILE_CHARS_MAX = 8 * BULK_BYTES_MAX;
 /** What a file may hold by accident, but a key may also hold on purpose. */
 const SUSPICIOUS: readonly (readonly [RegExp, string])[] = [
   [/^\s|\s$/, "a space at its start or end"],
-  [/[\p{Cf}\p{Cc}\ufffd]/u, "an invisible or replaced character"],
+  [/[\p{Cf}\p{Cc}]/u, "an invisible character"],
   [/^["'“].*["'”],?$/, "quotes"],
   [/^#/, "a leading #"],
 ];
@@ -53,9 +52,7 @@ function readKeyLines(text: Iterable<string>, context: CliContext, areTokens: bo
     if (length > FILE_CHARS_MAX) throw tooLarge(`${BULK_BYTES_MAX} bytes of keys`);
     // A line that holds only Ctrl-Z ends a file that `copy` wrote on Windows.
     if (part.trim() === "" || part === "\x1a") continue;
-    if (INVALID_BYTE.test(part)) {
-      throw new NotTextError(`is not UTF-8 text at line ${line.number}`, INVALID_KEY_REMEDY);
-    }
+    checkDecoded(line);
     if (parts.length === SPLIT_KEYS_MAX) throw tooLarge(`${SPLIT_KEYS_MAX} keys`);
     // Tokens are numbers, so spaces, quotes and comments around them are unambiguous.
     if (areTokens) {
