@@ -28,11 +28,8 @@ async function connect(context: CliContext): Promise<Connection> {
   const given = findEndpoints(context);
   const tls = tlsOptionsOf(context);
   if (tls !== undefined) await checkCredentials(tls);
-  const {
-    connect: connectTo,
-    grpcChannel,
-    resolveEndpoints,
-  } = await import("../library/client/grpc/index.ts");
+  const { connect: connectTo, resolveEndpoints } = await import("../library/client/grpc/index.ts");
+  const { grpcChannel } = await import("../library/client/grpc/grpc-channel.ts");
   const endpoints = await resolveEndpoints(given);
   const client = connectTo(endpoints, {
     clientId: `cli-${randomUUID()}`,

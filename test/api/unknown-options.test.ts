@@ -1,6 +1,7 @@
 // Each entry point warns once of an unknown option and still runs. The layers below it stay quiet.
 import { expect, test } from "vitest";
-import { connect as connectClient, grpcChannel } from "../../src/library/client/grpc/index.ts";
+import { connect as connectClient } from "../../src/library/client/grpc/index.ts";
+import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { RequestQueue } from "../../src/library/fence/index.ts";
 import {
   type Cadastre,

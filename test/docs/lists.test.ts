@@ -11,6 +11,7 @@ import {
   type StorageError,
 } from "../../src/common/disk/errors.ts";
 import { filesUnder } from "../tidy/source.ts";
+import { unshownExports } from "./exports.ts";
 import { publicDeclarations } from "./reference/api.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -24,6 +25,10 @@ function firstColumn(page: string, head: string): Set<string> {
   const rows = table?.trim().split("\n").slice(2) ?? [];
   return new Set(rows.flatMap((row) => row.split("|")[1]?.match(/[\w/*]+/g) ?? []));
 }
+
+test("the package exports only what the user docs show", () => {
+  expect(unshownExports()).toEqual([]);
+});
 
 test("the upgrade table has every cluster version", () => {
   const versions = Array.from({ length: SUPPORTED_VERSION }, (_, at) => String(at + 1));

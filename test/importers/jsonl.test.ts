@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { importMap } from "../../src/cli/importers/import-map.ts";
 import { type ImportedRange, isImportable } from "../../src/cli/importers/imported-map.ts";
-import { mapToJsonl } from "../../src/cli/importers/jsonl.ts";
+import type { ImportedMap } from "../../src/cli/importers/imported-map.ts";
+import { keyToText } from "../../src/common/keys/text.ts";
 import { generateMap, generateMapLines } from "../fixtures/generate-map.ts";
 import { findingsOf, kindsOf, rangeTexts } from "./maps.ts";
 
@@ -249,3 +250,16 @@ test("a generated map depends on its seed alone", () => {
   expect(map.owners).toHaveLength(7);
   expect(isImportable(map)).toBe(true);
 });
+
+/** The map's ranges in this form, one line each, line ends included. Reading it gives them back. */
+function* mapToJsonl(map: Pick<ImportedMap, "ranges">): Generator<string> {
+  for (const { span, owner, replicas } of map.ranges) {
+    const row = {
+      start: span.startKey.length === 0 ? null : keyToText(span.startKey),
+      end: span.endKey === undefined ? null : keyToText(span.endKey),
+      ...(owner === undefined ? {} : { owner }),
+      replicas,
+    };
+    yield `${JSON.stringify(row)}\n`;
+  }
+}

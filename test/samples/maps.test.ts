@@ -5,7 +5,8 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { defined } from "../../src/common/base/assert.ts";
 import { type ImportedMap, isImportable } from "../../src/cli/importers/imported-map.ts";
-import { tidbKey, tokenToKey } from "../../src/common/keys/index.ts";
+import { tidbKey } from "../../src/common/keys/index.ts";
+import { tokenToKey } from "../../src/common/keys/token.ts";
 import { importDetected, kindsOf, ownerOfKey, tokenShares } from "../importers/maps.ts";
 import { CASSANDRA_KEYS } from "../importers/oracles.ts";
 

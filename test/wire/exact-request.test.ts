@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { GroupId, Revision, ServerId } from "../../src/common/base/brands.ts";
 import { EMPTY_BYTES } from "../../src/common/base/bytes.ts";
-import { grpcChannel } from "../../src/library/client/grpc/index.ts";
+import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 import { encodeExactly } from "../../src/common/wire/exact-request.ts";
 import { METHODS } from "../../src/common/wire/methods.ts";

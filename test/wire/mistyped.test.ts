@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { CoordinationError } from "../../src/library/client/errors.ts";
-import { grpcChannel } from "../../src/library/client/grpc/index.ts";
+import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { type MethodCore, stubs } from "../../src/library/client/methods.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 import { encodeExactly } from "../../src/common/wire/exact-request.ts";

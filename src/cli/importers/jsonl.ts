@@ -11,10 +11,10 @@
 import { type Bytes, EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { isValidSpan, type Span } from "../../common/base/span.ts";
-import { jsonToKey, keyToText } from "../../common/keys/text.ts";
+import { jsonToKey } from "../../common/keys/text.ts";
 import type { ParsedMap } from "./assemble.ts";
 import { type FindingList, linesToText } from "./findings.ts";
-import { type ImportedMap, type ImportedRange, sharingStart } from "./imported-map.ts";
+import { type ImportedRange, sharingStart } from "./imported-map.ts";
 import { MapSize } from "./limits.ts";
 import { checkDecoded, type Line, linesOf, peek, type TextInput, wholeLine } from "./lines.ts";
 import { checkOwnerName } from "./owner-name.ts";
@@ -68,19 +68,6 @@ export function parseJsonl(
   return { format: "jsonl", ranges, sourceRanges: ranges.length, findings };
 }
 
-/** The map's ranges in this form, one line each, line ends included. Reading it gives them back. */
-export function* mapToJsonl(map: Pick<ImportedMap, "ranges">): Generator<string> {
-  for (const { span, owner, replicas } of map.ranges) {
-    const row = {
-      start: span.startKey.length === 0 ? null : keyToText(span.startKey),
-      end: span.endKey === undefined ? null : keyToText(span.endKey),
-      ...(owner === undefined ? {} : { owner }),
-      replicas,
-    };
-    yield `${JSON.stringify(row)}\n`;
-  }
-}
-
 /** One object at a time, with the line on which it starts. */
 function* recordsOf(input: TextInput, findings: FindingList): Generator<Line> {
   const { head, all } = peek(dataLines(input), () => true);
@@ -98,7 +85,7 @@ function* dataLines(input: TextInput): Generator<Line> {
     const isSkipped =
       !/^\s*["{[]\s*["{]/.test(text) && (/^\s*#/.test(text) || isNoise(text.trim()));
     if (isSkipped && !line.isFragment) continue;
-    checkDecoded(line);
+    checkDecoded({ number: line.number, text });
     yield { ...line, text };
   }
 }

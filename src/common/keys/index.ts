@@ -16,7 +16,6 @@ export {
 export {
   type BucketAdvice,
   bucketKey,
-  bucketOf,
   type Buckets,
   bucketsFor,
   type ObjectBounds,
@@ -24,7 +23,6 @@ export {
 } from "./composite/buckets.ts";
 export { keyToTuple } from "./composite/tuple-reader.ts";
 export { type Tuple, type TupleElement, tupleSpan, tupleToKey } from "./composite/tuple.ts";
-export { partitionBounds } from "./partitions.ts";
-export { type HashFunction, isHashed, positionOf } from "./position.ts";
+export { type HashFunction, positionOf } from "./position.ts";
 export { tidbKey } from "./tidb.ts";
-export { keyToToken, tokenToKey } from "./token.ts";
+export { keyToToken } from "./token.ts";

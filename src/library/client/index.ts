@@ -5,23 +5,19 @@
 
 export type { Bytes } from "../../common/base/bytes.ts";
 export { failed, ok, type Result } from "../../common/base/result.ts";
-export { spanContains, spansOverlap } from "../../common/base/span.ts";
 export type { Descriptor, Refusal, Route } from "../../common/wire/api.ts";
 export { CoordinationError, type Attempt, localRefusal as refusal } from "./errors.ts";
 export { Client } from "./client.ts";
 export type { ClientOptions } from "./options/client-options.ts";
 export type { CallOptions } from "./calls/call.ts";
 export type { ChannelFactory, ServerChannel } from "./channel.ts";
-export { type DescriptorJson, descriptorToJson, jsonToDescriptor } from "./descriptor-json.ts";
 export { type HttpFailure, httpToSignal } from "./http-signals.ts";
 export type { Clock, Timers } from "./ports.ts";
-export { RangeTable } from "./watch/range-table.ts";
 export type {
   ClientCluster,
   ClientDirectory,
   ClientKeyspaces,
   ClientOwnership,
-  ListRangesInput,
   WatchInput,
 } from "./requests.ts";
 export type { CachedRoute } from "./routing/map/packed-route.ts";
@@ -43,5 +39,5 @@ export type {
 } from "./routing/types.ts";
 export type { ScanInput } from "./scan.ts";
 export type { WatchedShardMap } from "./shards/map-watch.ts";
-export { isNewer, type NextStep, nextStep, type Signal, type UsedMapping } from "./signals.ts";
+export type { Signal } from "./signals.ts";
 export type { WatchOptions } from "./watch/watch.ts";

@@ -8,7 +8,6 @@ export { GUARD_MS } from "../../common/base/time/lease-timing.ts";
 export type { Span } from "../../common/base/span.ts";
 export { type HttpRefusal, refusalToHttp } from "../client/http-signals.ts";
 export type { EndCause, HoldKind } from "./leases/hold.ts";
-export { deadlineOf } from "./leases/shared-lease.ts";
 export type { DrainLeft } from "./group/giving-up.ts";
 export type { RangeCopies } from "./group/hand-over.ts";
 export { EpochMap, type EpochMapChange, spanKey } from "./epochs/epoch-map.ts";
@@ -19,7 +18,6 @@ export { type Patience, RequestQueue, type RequestQueueOptions } from "./guard/r
 export type { GuardRequest } from "./guard/guard.ts";
 export { type EpochFile, type EpochFileOptions, openEpochFile } from "./stores/epoch-file.ts";
 export { freshNonce } from "./process/fresh-nonce.ts";
-export { watchLoopPauses } from "./process/loop-pauses.ts";
 export { type NodeData, openNodeData } from "./stores/node-data.ts";
 export { type ClockSources, OwnerClock } from "./process/owner-clock.ts";
 export { NodeDataError } from "./epochs/node-data-error.ts";

@@ -82,7 +82,7 @@ export interface SeatOptions extends WaitOptions {
    */
   readonly openSender?: OpenSender | undefined;
   /**
-   * Returns the longest event loop pause since its last call, in ms: see {@link watchLoopPauses}.
+   * Returns the longest event loop pause since its last call, in ms.
    * The seat uses it to warn of leases that are too short for this process.
    */
   readonly longestPauseMs?: (() => number) | undefined;

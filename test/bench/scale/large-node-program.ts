@@ -1,7 +1,7 @@
 /** The storage node of large-node.ts: `connect().join()` with listeners that only count. */
 
 import type * as cadastre from "../../../src/index.ts";
-import type * as fence from "../../../src/library/fence/index.ts";
+import { watchLoopPauses } from "../../../src/library/fence/process/loop-pauses.ts";
 import { allKeyspaces, fromBuild, serveSteps } from "../clusters/build-program.ts";
 
 export interface NodeReading {
@@ -22,7 +22,6 @@ export interface LargeNodeSteps {
 }
 
 const { connect } = await fromBuild<typeof cadastre>("index.js");
-const { watchLoopPauses } = await fromBuild<typeof fence>("fence/index.js");
 const longestPauseMs = watchLoopPauses();
 let node: cadastre.StorageNode;
 let [acquired, lost] = [0, 0];

@@ -47,16 +47,18 @@ export class SourceModule {
   }
 
   /** Follows imports and re-exports to the declaration of a name. */
-  find(name: string): Declaration | undefined {
+  find(name: string, withInherited = true): Declaration | undefined {
     for (const statement of this.#parsed.program.body) {
       const node = statement.type === "ExportNamedDeclaration" ? statement.declaration : statement;
       if (node && "id" in node && node.id && this.#of(node.id) === name) {
-        return { name, file: this.#file, doc: this.#docOf(statement), ...this.#describe(node) };
+        const described = this.#describe(node, withInherited);
+        return { name, file: this.#file, doc: this.#docOf(statement), ...described };
       }
       if (!("source" in statement) || !statement.source?.value.startsWith(".")) continue;
       const original = this.#originalName(statement, name);
       if (original === undefined) continue;
-      const found = new SourceModule(new URL(statement.source.value, this.#file)).find(original);
+      const source = new SourceModule(new URL(statement.source.value, this.#file));
+      const found = source.find(original, withInherited);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -73,7 +75,10 @@ export class SourceModule {
       .find((names) => names.at(-1) === name)?.[0];
   }
 
-  #describe(node: ESTree.Node): Pick<Declaration, "kind" | "head" | "members"> {
+  #describe(
+    node: ESTree.Node,
+    withInherited: boolean,
+  ): Pick<Declaration, "kind" | "head" | "members"> {
     if (node.type === "TSTypeAliasDeclaration") {
       return { kind: "type", head: this.#of(node), members: [] };
     }
@@ -86,7 +91,7 @@ export class SourceModule {
     const head = this.#upTo(node, node.body);
     const own = node.body.body.flatMap((member) => this.#member(member) ?? []);
     if (node.type !== "TSInterfaceDeclaration") return { kind: "class", head, members: own };
-    const inherited = node.extends
+    const inherited = (withInherited ? node.extends : [])
       .flatMap((base) => this.#membersOf(this.#of(base)))
       .filter(({ name }) => !own.some((member) => member.name === name));
     return { kind: "interface", head, members: [...own, ...inherited] };

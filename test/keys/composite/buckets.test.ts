@@ -6,7 +6,6 @@ import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
 import { spanContains } from "../../../src/common/base/span.ts";
 import {
   bucketKey,
-  bucketOf,
   type Buckets,
   bucketsFor,
   type Bytes,
@@ -16,6 +15,7 @@ import {
   spansOf,
   tupleToKey,
 } from "../../../src/common/keys/index.ts";
+import { bucketOf } from "../../../src/common/keys/composite/buckets.ts";
 
 interface Row {
   readonly key: Bytes;

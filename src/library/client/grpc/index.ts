@@ -7,7 +7,7 @@ export { CHANNEL_OPTIONS } from "../../../common/channel/channel.ts";
 export { TlsError } from "../../../common/tls/read-text.ts";
 export type { TlsOptions } from "../../../common/tls/tls-files.ts";
 export { resolveEndpoints } from "./bootstrap.ts";
-export { grpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+export type { GrpcChannelOptions } from "./grpc-channel.ts";
 export { mapFile } from "./map-file.ts";
 export { callNode, type NodeCall } from "./node-call.ts";
 export { connect, processClock, processTimers } from "./process-client.ts";

@@ -3,6 +3,5 @@
  * the contract's signals, and renew from a thread of its own.
  */
 
-export { type FailedStatus, refusalToStatus } from "../../../common/wire/status-details.ts";
 export { type RenewalThread, startRenewalThread } from "./renewal-thread.ts";
 export { unary } from "./unary.ts";
