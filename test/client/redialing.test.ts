@@ -6,7 +6,7 @@ import { ok } from "../../src/common/base/result.ts";
 import { LeaderSearch } from "../../src/library/client/calls/leader-search.ts";
 import type { ServerChannel } from "../../src/library/client/channel.ts";
 import { Client } from "../../src/library/client/client.ts";
-import { calledServices } from "../../src/testing/called-services.ts";
+import { calledServices } from "../kit/faults/called-services.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import type { CallContext } from "../../src/common/wire/api-services.ts";
 import { finish, hasSettled, pass } from "../kit/virtual/time.ts";

@@ -1,7 +1,7 @@
 // Slow and lossy ways to fake servers, as a process with pauses meets them: after a pause its
 // timers run first, and then it reads what has arrived.
 import { afterListening } from "../../src/library/client/calls/own-time.ts";
-import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import type { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { there } from "../there.ts";
 import { type FakeNetwork, refuse } from "./support.ts";
 

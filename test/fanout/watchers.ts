@@ -25,7 +25,7 @@ import type { View } from "../../src/directory/server/features/heartbeat/token.t
 import { toWatchFrame } from "../../src/directory/server/features/watch/stream.ts";
 import { changedRanges } from "../../src/library/client/routing/feed.ts";
 import { RouteMap } from "../../src/library/client/routing/map/route-map.ts";
-import { RangeTable } from "../../src/library/client/watch/range-table.ts";
+import { RangeTable } from "../kit/range-table.ts";
 import { FrameAssembler } from "../../src/library/client/watch/watch-assembler.ts";
 import { LeaseKeeper } from "../../src/library/fence/leases/lease.ts";
 import type { TimelessLeaseInput } from "../../src/library/fence/leases/lease-steps.ts";

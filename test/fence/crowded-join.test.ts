@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { failed, ok } from "../../src/common/base/result.ts";
 import { refusal } from "../../src/common/wire/refusal.ts";
 import { registerProcess } from "../../src/library/fence/registration.ts";
-import { calledServices } from "../../src/testing/called-services.ts";
+import { calledServices } from "../kit/faults/called-services.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { registration } from "../kit/values.ts";
 import { clientOf } from "../kit/virtual/clients.ts";

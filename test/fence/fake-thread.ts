@@ -6,7 +6,7 @@ import {
   type RenewalWord,
   type StandInRenewal,
 } from "../../src/library/fence/renewal/renewal-stand-in.ts";
-import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import type { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { ADDRESSES, type FakeDirectory } from "./fake-directory.ts";
 
 /** The thread, without one: words between the two are copied, and wait while the seat is busy. */

@@ -6,8 +6,8 @@
 import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import { replicaOf } from "../../src/directory/replica/host.ts";
-import type { CutKind } from "../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import type { CutKind } from "../kit/faults/faulty-network.ts";
+import type { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import type { Covered } from "./runner/coverage.ts";

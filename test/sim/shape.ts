@@ -9,10 +9,10 @@ import type { Prng } from "../../src/common/base/prng.ts";
 import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/directory/fanout/history.ts";
 import type { RaftBounds } from "../../src/directory/server/groups/groups.ts";
-import type { ChannelQuality } from "../../src/testing/faulty-channels.ts";
-import type { LinkQuality } from "../../src/testing/faulty-network.ts";
-import type { SnapshotQuality } from "../../src/testing/faulty-snapshots.ts";
-import type { DiskQuality } from "../../src/testing/virtual/virtual-disk.ts";
+import type { ChannelQuality } from "../kit/faults/faulty-channels.ts";
+import type { LinkQuality } from "../kit/faults/faulty-network.ts";
+import type { SnapshotQuality } from "../kit/faults/faulty-snapshots.ts";
+import type { DiskQuality } from "../kit/virtual/virtual-disk.ts";
 
 export const MODES = ["safety", "liveness"] as const;
 /**

@@ -3,8 +3,8 @@
  * ("7:powerCut" is the seventh of the seed) and conditions that last until all heals.
  */
 
-import { PERFECT_CHANNELS } from "../../src/testing/faulty-channels.ts";
-import { PERFECT_LINKS } from "../../src/testing/faulty-network.ts";
+import { PERFECT_CHANNELS } from "../kit/faults/faulty-channels.ts";
+import { PERFECT_LINKS } from "../kit/faults/faulty-network.ts";
 import { FAULTS, type Shape, UNBOUND_FAULTS } from "./shape.ts";
 
 /** Each condition with what a shape has in its absence. */

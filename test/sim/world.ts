@@ -13,9 +13,9 @@ import type { GrantItem, GrantOutcome } from "../../src/directory/machine/shard/
 import { deadlineMs } from "../../src/directory/machine/shard/leases/leases.ts";
 import { isClosed } from "../../src/directory/machine/shard/ranges/ranges.ts";
 import type { Owner } from "../../src/directory/machine/shard/types.ts";
-import { FaultyChannels } from "../../src/testing/faulty-channels.ts";
-import { FaultyNetwork } from "../../src/testing/faulty-network.ts";
-import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
+import { FaultyChannels } from "../kit/faults/faulty-channels.ts";
+import { FaultyNetwork } from "../kit/faults/faulty-network.ts";
+import { FaultySnapshots } from "../kit/faults/faulty-snapshots.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import type { RenewRequest } from "../../src/common/wire/api.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";

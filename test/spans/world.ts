@@ -3,7 +3,7 @@
 import { defined } from "../../src/common/base/assert.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { Client } from "../../src/library/client/client.ts";
-import { RangeTable } from "../../src/library/client/watch/range-table.ts";
+import { RangeTable } from "../kit/range-table.ts";
 import type { WatchInput } from "../../src/library/client/requests.ts";
 import type { Descriptor, WatchFrame } from "../../src/common/wire/api.ts";
 import { clusterWith, join } from "../kit/virtual/calls.ts";

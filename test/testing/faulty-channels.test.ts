@@ -7,8 +7,8 @@ import {
   FaultyChannels,
   PERFECT_CHANNELS,
   type ServingProcess,
-} from "../../src/testing/faulty-channels.ts";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+} from "../kit/faults/faulty-channels.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import type { ApiServices } from "../../src/common/wire/api-services.ts";
 import { finish } from "../kit/virtual/time.ts";

@@ -7,9 +7,9 @@ import {
   type LinkQuality,
   type NetworkHarm,
   PERFECT_LINKS,
-} from "../../src/testing/faulty-network.ts";
+} from "../kit/faults/faulty-network.ts";
 import { type Standing, volatileStanding } from "../../src/directory/net/connect/standing.ts";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import {
   type ConformanceServer,

@@ -4,9 +4,9 @@ import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../src/com
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import type { SnapshotName } from "../../src/directory/replica/ports.ts";
-import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
+import { FaultySnapshots } from "../kit/faults/faulty-snapshots.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { finish } from "../kit/virtual/time.ts";
 

@@ -8,8 +8,8 @@ import {
   volatileStanding,
 } from "../../src/directory/net/connect/standing.ts";
 import type { Envelope, Message } from "../../src/directory/raft/messages.ts";
-import { FaultyNetwork, PERFECT_LINKS } from "../../src/testing/faulty-network.ts";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { FaultyNetwork, PERFECT_LINKS } from "../kit/faults/faulty-network.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { REFUSE_FORWARD } from "../conformance/transport.ts";
 import { envelope } from "../integration/net/support.ts";

@@ -1,6 +1,6 @@
 // The time of one simulated process: its own rate, and a gate that holds everything back.
 import { expect, test } from "vitest";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 
 test("a clock runs at its own rate, and its timers are never early by it", async () => {

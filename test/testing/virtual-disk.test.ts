@@ -8,10 +8,10 @@ import {
   type OpenedLogStore,
   writeFirstRecords,
 } from "../../src/directory/storage/log/log-store.ts";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { VirtualFiles } from "../../src/testing/virtual/virtual-files.ts";
-import { type DiskQuality, VirtualDisk } from "../../src/testing/virtual/virtual-disk.ts";
+import { VirtualFiles } from "../kit/virtual/virtual-files.ts";
+import { type DiskQuality, VirtualDisk } from "../kit/virtual/virtual-disk.ts";
 import { describeLogStore } from "../conformance/log-store.ts";
 import { finish, keepRunning } from "../kit/virtual/time.ts";
 import { EXPECTED, IDENTITY } from "../storage/level-harness.ts";

@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import type { FileStore } from "../../src/common/disk/files.ts";
-import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { VirtualFiles } from "../../src/testing/virtual/virtual-files.ts";
+import { VirtualFiles } from "../kit/virtual/virtual-files.ts";
 import { describeFileStore } from "../conformance/file-store.ts";
 import { finish } from "../kit/virtual/time.ts";
 

@@ -11,7 +11,7 @@ import { Prng } from "../../../src/common/base/prng.ts";
 import { ok } from "../../../src/common/base/result.ts";
 import type * as grpc from "../../../src/library/client/grpc/index.ts";
 import type * as clientLibrary from "../../../src/library/client/index.ts";
-import { calledServices } from "../../../src/testing/called-services.ts";
+import { calledServices } from "../../kit/faults/called-services.ts";
 import type { RangeRecord, WatchFrame } from "../../../src/common/wire/api.ts";
 import {
   change,

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { Seat } from "../../../src/library/fence/seat.ts";
-import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { FakeDirectory, holding } from "../fake-directory.ts";
 import { threadOf } from "../fake-thread.ts";
 import { LEASE_MS } from "../service-model.ts";

@@ -15,7 +15,7 @@ import type { Clock, Timers } from "../../../src/directory/replica/ports.ts";
 import type { HistoryBounds } from "../../../src/directory/fanout/history.ts";
 import { routerServices } from "../../../src/directory/router/services.ts";
 import { RouterShards } from "../../../src/directory/router/shards.ts";
-import { calledServices } from "../../../src/testing/called-services.ts";
+import { calledServices } from "../faults/called-services.ts";
 import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
 import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";

@@ -8,7 +8,7 @@ import {
 } from "../../../src/directory/server/process/logging.ts";
 import { guardedServices } from "../../../src/directory/server/transport/auth/guarded-services.ts";
 import type { Security } from "../../../src/directory/server/transport/auth/security.ts";
-import { calledServices } from "../../../src/testing/called-services.ts";
+import { calledServices } from "../../kit/faults/called-services.ts";
 
 const CALLER = { identity: { role: "admin", name: "ann" }, remote: "127.0.0.1:5000" };
 const CONTEXT = { caller: CALLER, timeoutMs: 1_000 } as CallContext;

@@ -1,7 +1,7 @@
 // The limits of law 50, from both sides: what hangs is moved, and what is only slow is not.
 import { describe, expect, test } from "vitest";
 import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
-import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Fault } from "../../sim/gray/waits/fault.ts";
 import type { Kind } from "../../sim/gray/waits/points.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import type { ServedAnswer } from "../../../src/testing/faulty-channels.ts";
+import type { ServedAnswer } from "../../kit/faults/faulty-channels.ts";
 import type { Owner } from "../../../src/common/wire/api.ts";
 import { must } from "../properties/must.ts";
 

@@ -12,7 +12,7 @@ import type {
   RangeMover,
 } from "../../../src/library/replication/range-mover.ts";
 import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { TabledStore } from "../../mover/tabled-store.ts";
 import { type Events, show } from "./events.ts";
 

@@ -16,7 +16,7 @@ import { localRefusal } from "../../../src/library/client/errors.ts";
 import type { MoverLimits } from "../../../src/library/replication/limits.ts";
 import type { OpenTransfer } from "../../../src/library/replication/ports.ts";
 import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";
-import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
 import {
   type AnyStream,

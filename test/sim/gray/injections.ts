@@ -2,8 +2,8 @@
 
 import type { ServerId } from "../../../src/common/base/brands.ts";
 import type { Prng } from "../../../src/common/base/prng.ts";
-import type { SlowChannels } from "../../../src/testing/channel-ways.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { SlowChannels } from "../../kit/faults/channel-ways.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { Party } from "../actors/party.ts";
 import type { SimServer } from "../servers/sim-server.ts";
 import type { SimWorld } from "../world.ts";

@@ -4,8 +4,8 @@ import { HISTORY } from "../../../src/directory/fanout/history.ts";
 import { DRAIN_MS } from "../../../src/library/fence/seat.ts";
 import { CONFIG_DEFAULTS } from "../../../src/directory/server/config/schema.ts";
 import { RAFT_BOUNDS } from "../../../src/directory/server/groups/groups.ts";
-import { PERFECT_CHANNELS } from "../../../src/testing/faulty-channels.ts";
-import { PERFECT_LINKS } from "../../../src/testing/faulty-network.ts";
+import { PERFECT_CHANNELS } from "../../kit/faults/faulty-channels.ts";
+import { PERFECT_LINKS } from "../../kit/faults/faulty-network.ts";
 import type { Shape } from "../shape.ts";
 
 export const LEASE_MS = 10_000;

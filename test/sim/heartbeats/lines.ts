@@ -11,7 +11,7 @@ import type { Refusal } from "../../../src/common/wire/api.ts";
 import { type Reason, REASONS } from "../../../src/common/wire/errors.ts";
 import { BELL, HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
 import type { ServerCore } from "../../../src/directory/server/process/server-core.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import type { Line, LineEvents } from "../../kit/heartbeat-node.ts";
 import type { Events } from "../data/events.ts";

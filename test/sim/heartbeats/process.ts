@@ -10,7 +10,7 @@ import type { BeatAnswer } from "../../../src/common/wire/streams/heartbeat.ts";
 import type { Owner } from "../../../src/directory/machine/shard/types.ts";
 import { decodeToken, type Token } from "../../../src/directory/server/features/heartbeat/token.ts";
 import type { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
-import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import {
   HeartbeatNode,
   type HeldRange,

@@ -3,8 +3,8 @@
  * and each of the others stays broken for good, in a way of its own.
  */
 
-import { PERFECT_CHANNELS } from "../../../src/testing/faulty-channels.ts";
-import { PERFECT_LINKS } from "../../../src/testing/faulty-network.ts";
+import { PERFECT_CHANNELS } from "../../kit/faults/faulty-channels.ts";
+import { PERFECT_LINKS } from "../../kit/faults/faulty-network.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import type { Faults } from "../faults.ts";
 import type { SimServer } from "../servers/sim-server.ts";

@@ -7,8 +7,8 @@ import { clusterFactsOf } from "../../../src/directory/server/process/server-cor
 import { NOT_LEADER } from "../../../src/directory/server/peers/dispatcher.ts";
 import { servingNothing, standingOf } from "../../../src/directory/server/process/serving.ts";
 import type { StorageError } from "../../../src/common/disk/errors.ts";
-import type { FaultyNetwork } from "../../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { FaultyNetwork } from "../../kit/faults/faulty-network.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { ClusterServers } from "../../../src/directory/server/groups/cluster-servers.ts";
 import { bootNonceOf, type SimServer } from "../servers/sim-server.ts";
 

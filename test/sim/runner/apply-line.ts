@@ -5,7 +5,7 @@
  */
 
 import { ApplySlices } from "../../../src/directory/replica/apply/apply-slices.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 
 export class ApplyLine {
   readonly slices: ApplySlices;

@@ -16,8 +16,8 @@ import type { LogStore, Transport } from "../../../src/directory/replica/ports.t
 import type { Replica } from "../../../src/directory/replica/replica.ts";
 import type { ServerConfig } from "../../../src/directory/server/config/schema.ts";
 import type { ServerCore } from "../../../src/directory/server/process/server-core.ts";
-import type { FaultyNetwork } from "../../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { FaultyNetwork } from "../../kit/faults/faulty-network.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { ROOT } from "../../kit/virtual/cluster.ts";
 import type { StoresChecker } from "../checkers/raft/p09-stores.ts";

@@ -6,8 +6,8 @@ import type { ClusterServers } from "../../../src/directory/server/groups/cluste
 import { admissionOf, Participation } from "../../../src/directory/server/process/participation.ts";
 import type { ServerCore } from "../../../src/directory/server/process/server-core.ts";
 import { writeDisowned } from "../../../src/directory/storage/data-dir.ts";
-import type { FaultyNetwork } from "../../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { FaultyNetwork } from "../../kit/faults/faulty-network.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { SimDataStore } from "./server-stores.ts";
 import type { SimServer } from "./sim-server.ts";
 import type { Trace } from "../runner/trace.ts";

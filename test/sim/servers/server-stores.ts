@@ -17,7 +17,7 @@ import {
   checkSnapshots,
   SnapshotFiles,
 } from "../../../src/directory/storage/snapshots/snapshot-files.ts";
-import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
 import type { SimServer } from "./sim-server.ts";
 

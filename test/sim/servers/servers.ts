@@ -24,10 +24,10 @@ import { ServerListFile } from "../../../src/directory/server/process/server-lis
 import { NOT_LEADER } from "../../../src/directory/server/peers/dispatcher.ts";
 import { standingOf } from "../../../src/directory/server/process/serving.ts";
 import { isDistrust, StorageError } from "../../../src/common/disk/errors.ts";
-import type { ServingProcess } from "../../../src/testing/faulty-channels.ts";
-import type { FaultyNetwork } from "../../../src/testing/faulty-network.ts";
-import type { FaultySnapshots } from "../../../src/testing/faulty-snapshots.ts";
-import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { ServingProcess } from "../../kit/faults/faulty-channels.ts";
+import type { FaultyNetwork } from "../../kit/faults/faulty-network.ts";
+import type { FaultySnapshots } from "../../kit/faults/faulty-snapshots.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { configOf, ROOT } from "../../kit/virtual/cluster.ts";
 import { ApplyLine } from "../runner/apply-line.ts";

@@ -7,11 +7,11 @@ import { type GroupId, ROOT_GROUP, type ServerId } from "../../../src/common/bas
 import { Prng } from "../../../src/common/base/prng.ts";
 import type { Entry } from "../../../src/directory/raft/types.ts";
 import type { ServerCore } from "../../../src/directory/server/process/server-core.ts";
-import type { ServingProcess } from "../../../src/testing/faulty-channels.ts";
-import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { ServingProcess } from "../../kit/faults/faulty-channels.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { VirtualDisk } from "../../../src/testing/virtual/virtual-disk.ts";
-import { VirtualFiles } from "../../../src/testing/virtual/virtual-files.ts";
+import { VirtualDisk } from "../../kit/virtual/virtual-disk.ts";
+import { VirtualFiles } from "../../kit/virtual/virtual-files.ts";
 import type { ApplyLine } from "../runner/apply-line.ts";
 import type { Shape } from "../shape.ts";
 import { StoreModel } from "./store-model.ts";

@@ -8,7 +8,7 @@
 
 import type { Bytes } from "../../../../src/common/base/bytes.ts";
 import { spanContains } from "../../../../src/common/base/span.ts";
-import type { ServedAnswer, ServedCall } from "../../../../src/testing/faulty-channels.ts";
+import type { ServedAnswer, ServedCall } from "../../../kit/faults/faulty-channels.ts";
 import type * as api from "../../../../src/common/wire/api.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
 import type { Covered } from "../../runner/coverage.ts";

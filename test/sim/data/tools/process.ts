@@ -8,7 +8,7 @@ import {
   decodeToken,
   type Token,
 } from "../../../../src/directory/server/features/heartbeat/token.ts";
-import { ProcessClock } from "../../../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { CopyingNode, type CopyingPorts, type CopyMessage } from "../../../kit/copying/node.ts";
 import { HeartbeatNode, type Line, type LineEvents } from "../../../kit/heartbeat-node.ts";
 import { there } from "../../../there.ts";

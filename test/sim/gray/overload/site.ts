@@ -3,7 +3,7 @@
 import type { ServerId } from "../../../../src/common/base/brands.ts";
 import type { Problem } from "../../../../src/common/wire/api.ts";
 import type { SeatEvent } from "../../../../src/library/fence/seat-events.ts";
-import { ProcessClock } from "../../../../src/testing/virtual/process-clock.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { cadastreOf, clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
 import { there } from "../../../there.ts";
 import { must } from "../../properties/must.ts";

@@ -16,8 +16,8 @@ import { byMethod, type NamedRow } from "../../../../src/common/wire/methods.ts"
 import { reportEveryMs } from "../../../../src/directory/balancer/observe/readiness/fitness.ts";
 import type { ServerChannel } from "../../../../src/library/client/channel.ts";
 import { localRefusal } from "../../../../src/library/client/errors.ts";
-import { FrameInbox } from "../../../../src/testing/frame-inbox.ts";
-import type { ProcessClock } from "../../../../src/testing/virtual/process-clock.ts";
+import { FrameInbox } from "../../../kit/faults/frame-inbox.ts";
+import type { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import type { Answer } from "../../../kit/virtual/clients.ts";
 import type { Cpu, Job } from "./cpu.ts";
 import { COST_MS, type Servers } from "./servers.ts";

@@ -7,7 +7,7 @@ import type { CallContext } from "../../../../src/common/wire/api-services.ts";
 import type { ServerChannel } from "../../../../src/library/client/channel.ts";
 import { localRefusal } from "../../../../src/library/client/errors.ts";
 import type { Timers } from "../../../../src/library/client/ports.ts";
-import { calledServices } from "../../../../src/testing/called-services.ts";
+import { calledServices } from "../../../kit/faults/called-services.ts";
 import type { Wait } from "./points.ts";
 
 type Method = (...args: unknown[]) => unknown;

@@ -7,19 +7,19 @@
  * memory-transport.ts.
  */
 
-import type { ServerId } from "../common/base/brands.ts";
-import type { Prng } from "../common/base/prng.ts";
-import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
-import type { Envelope } from "../directory/raft/messages.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
 import type {
   ForwardAnswer,
   ForwardCall,
   Forwarder,
   Transport,
   TransportEvents,
-} from "../directory/replica/ports.ts";
+} from "../../../src/directory/replica/ports.ts";
 import { type Meeter, PeerMeetings } from "./peer-meetings.ts";
-import type { VirtualClock } from "./virtual/virtual-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultyNetwork>[0]>(
   "FaultyNetwork",

@@ -3,8 +3,8 @@
  * `methodOf` gives for its name.
  */
 
-import type { ApiServices } from "../common/wire/api-services.ts";
-import { byMethod } from "../common/wire/methods.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { byMethod } from "../../../src/common/wire/methods.ts";
 
 export function calledServices(
   methodOf: (service: keyof ApiServices, method: string) => unknown,

@@ -3,18 +3,18 @@
  * in small chunks, late, or break off in the middle; a sender that dies or is cut off is silent.
  */
 
-import type { ServerId } from "../common/base/brands.ts";
-import type { Prng } from "../common/base/prng.ts";
-import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
 import type {
   SnapshotChunk,
   SnapshotFile,
   SnapshotRequest,
   SnapshotSource,
   SnapshotStore,
-} from "../directory/replica/ports.ts";
-import type { ProcessClock } from "./virtual/process-clock.ts";
-import type { VirtualClock } from "./virtual/virtual-clock.ts";
+} from "../../../src/directory/replica/ports.ts";
+import type { ProcessClock } from "../virtual/process-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultySnapshots>[0]>(
   "FaultySnapshots",

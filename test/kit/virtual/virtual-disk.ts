@@ -10,13 +10,17 @@
  *   failed sync every later write fails. An open makes what it finds durable, in a table.
  */
 
-import { assert } from "../../common/base/assert.ts";
-import type { Bytes } from "../../common/base/bytes.ts";
-import type { Prng } from "../../common/base/prng.ts";
-import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
-import type { KeyValue, KeyValueStore, SyncedBatch } from "../../directory/storage/level-db.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
+import type {
+  KeyValue,
+  KeyValueStore,
+  SyncedBatch,
+} from "../../../src/directory/storage/level-db.ts";
 import type { ProcessClock } from "./process-clock.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof VirtualDisk>[0]>(
   "VirtualDisk",

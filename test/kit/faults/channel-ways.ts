@@ -3,7 +3,7 @@
  * slow message holds up those behind it. A connection that was forgotten carries nothing more.
  */
 
-import type { VirtualClock } from "./virtual/virtual-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 /** "out": from the client to the server. */
 type Direction = "out" | "back";

@@ -7,25 +7,25 @@
  * All chance comes from the generator that they are made with.
  */
 
-import type { Prng } from "../common/base/prng.ts";
-import { failed, type Result } from "../common/base/result.ts";
-import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
-import type { ChannelFactory, ServerChannel } from "../library/client/channel.ts";
-import { localRefusal } from "../library/client/errors.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { failed, type Result } from "../../../src/common/base/result.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
+import type { ChannelFactory, ServerChannel } from "../../../src/library/client/channel.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
 import type {
   Header,
   Refusal,
   ShardMapFrame,
   WatchFrame,
   WatchRequest,
-} from "../common/wire/api.ts";
-import type { ApiServices, CallContext } from "../common/wire/api-services.ts";
+} from "../../../src/common/wire/api.ts";
+import type { ApiServices, CallContext } from "../../../src/common/wire/api-services.ts";
 import { calledServices } from "./called-services.ts";
 import { type ChannelWay, ChannelWays, type SlowChannels } from "./channel-ways.ts";
 import type { CutKind } from "./faulty-network.ts";
 import { FrameInbox } from "./frame-inbox.ts";
-import type { ProcessClock } from "./virtual/process-clock.ts";
-import type { VirtualClock } from "./virtual/virtual-clock.ts";
+import type { ProcessClock } from "../virtual/process-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultyChannels>[0]>(
   "FaultyChannels",

@@ -6,11 +6,11 @@
  * It implements Clock and Timers over the true time of a VirtualClock.
  */
 
-import { assert } from "../../common/base/assert.ts";
-import type { MonotonicMs } from "../../common/base/brands.ts";
-import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
-import type { Clock, Timers } from "../../directory/replica/ports.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
+import type { Clock, Timers } from "../../../src/directory/replica/ports.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<
   NonNullable<ConstructorParameters<typeof ProcessClock>[1]>

@@ -6,25 +6,25 @@
  * other tells them nothing new.
  */
 
-import type { ServerId } from "../common/base/brands.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import {
   dials,
   localIds,
   type Refusal,
   refusalOf,
   removed,
-} from "../directory/net/connect/handshake.ts";
+} from "../../../src/directory/net/connect/handshake.ts";
 import {
   heedRefusal,
   refusalByStores,
   SeenByGroup,
   type Standing,
-} from "../directory/net/connect/standing.ts";
-import { DEFAULT_TUNING } from "../directory/net/tuning.ts";
-import type { Envelope } from "../directory/raft/messages.ts";
-import type { SeenAcknowledged } from "../directory/net/wire/peer-forward.ts";
-import type { ProcessClock } from "./virtual/process-clock.ts";
-import type { VirtualClock } from "./virtual/virtual-clock.ts";
+} from "../../../src/directory/net/connect/standing.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import type { SeenAcknowledged } from "../../../src/directory/net/wire/peer-forward.ts";
+import type { ProcessClock } from "../virtual/process-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 /** One process of a server. */
 export interface Meeter {

@@ -8,14 +8,14 @@
  *   since a folder's last sync some of the first ones.
  */
 
-import { assert } from "../../common/base/assert.ts";
-import { type Bytes, EMPTY_BYTES } from "../../common/base/bytes.ts";
-import type { Prng } from "../../common/base/prng.ts";
-import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
-import { StorageError } from "../../common/disk/errors.ts";
-import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../common/disk/files.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import { type Bytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
+import { StorageError } from "../../../src/common/disk/errors.ts";
+import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../../src/common/disk/files.ts";
 import type { ProcessClock } from "./process-clock.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof VirtualFiles>[0]>(
   "VirtualFiles",

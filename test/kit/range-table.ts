@@ -3,16 +3,16 @@
  * the watch covers. For the CLI, tests and small caches: look-ups by key sort on demand.
  */
 
-import { bytesEqual, bytesToHex, compareBytes } from "../../../common/base/bytes.ts";
+import { bytesEqual, bytesToHex, compareBytes } from "../../src/common/base/bytes.ts";
 import {
   compareEndKeys,
   type Span,
   spanContains,
   spansOverlap,
   WHOLE_SPAN,
-} from "../../../common/base/span.ts";
-import type { HandedOn, RangeRecord, WatchFrame } from "../../../common/wire/api.ts";
-import type { WatchInput } from "../requests.ts";
+} from "../../src/common/base/span.ts";
+import type { HandedOn, RangeRecord, WatchFrame } from "../../src/common/wire/api.ts";
+import type { WatchInput } from "../../src/library/client/requests.ts";
 
 /** A local copy of the ranges that match a watch's filter, as of the last applied frame. */
 export class RangeTable {
