@@ -3,17 +3,17 @@
  * requests to it. It is built on `cadastre/client` and `cadastre/fence`.
  */
 
-export type { Cadastre } from "./library/cadastre.ts";
-export type { Claim } from "./library/claim.ts";
-export { connect, type ConnectOptions } from "./library/connect.ts";
-export type { KeyspaceOptions } from "./library/keyspace-terms.ts";
+export type { Cadastre } from "./library/connect/cadastre.ts";
+export type { Claim } from "./library/request/claim.ts";
+export { connect, type ConnectOptions } from "./library/connect/connect.ts";
+export type { KeyspaceOptions } from "./library/connect/keyspace-terms.ts";
 export type { HttpContext, HttpHandler, HttpOptions } from "./library/http/answer.ts";
 export type { HttpAnswer, HttpResult } from "./library/http/response.ts";
 export type { AttemptControl } from "./library/client/routing/types.ts";
 export type { FetchOptions } from "./library/http/prepare.ts";
 export type { RoutedResponse } from "./library/http/received.ts";
 export { type RoutedPage, type ScanBounds, scanHeaders } from "./library/http/scan.ts";
-export type { GrpcOptions } from "./library/node/grpc-handler.ts";
+export type { GrpcOptions } from "./library/join/grpc-handler.ts";
 export type { JoinOptions } from "./library/node/join-options.ts";
 export type { IncomingRange, OwnedRange } from "./library/fence/participant.ts";
 export { receiptOf } from "./library/node/moving/receipts.ts";
@@ -24,10 +24,10 @@ export {
   Rejection,
   type RequestContext,
   type RunOptions,
-} from "./library/node/request.ts";
-export type { StorageNode } from "./library/node/storage-node.ts";
+} from "./library/request/context.ts";
+export type { StorageNode } from "./library/join/storage-node.ts";
 export type { Logger } from "./library/observe/log.ts";
-export type { KeySource } from "./library/proxy/key/reader.ts";
+export type { KeySource } from "./library/request/key/reader.ts";
 export type {
   Middleware,
   ProxyControls,
@@ -36,15 +36,15 @@ export type {
   ProxyStats,
   ShardingOptions,
 } from "./library/proxy/options.ts";
-export type { GrpcTarget, Routes, Target } from "./library/routes.ts";
+export type { GrpcTarget, Routes, Target } from "./library/routes/routes.ts";
 export type {
   RoutedFetchOptions,
   RoutedScanOptions,
   RoutesOptions,
   SendOptions,
-} from "./library/routes-options.ts";
+} from "./library/routes/options.ts";
 export type { WorkContext, WorkFunction } from "./library/work/runs.ts";
-export type { WorkOptions } from "./library/work/work-options.ts";
+export type { WorkOptions } from "./library/join/work-options.ts";
 export type { Worker } from "./library/work/worker.ts";
 export type { Key } from "./common/base/key.ts";
 export { failed, ok, type Result } from "./common/base/result.ts";

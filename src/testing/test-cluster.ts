@@ -4,12 +4,12 @@
  */
 
 import { randomInt } from "node:crypto";
-import { Cadastre } from "../library/cadastre.ts";
-import type { ConnectOptions } from "../library/connect.ts";
-import type { StorageNode } from "../library/node/storage-node.ts";
+import { Cadastre } from "../library/connect/cadastre.ts";
+import type { ConnectOptions } from "../library/connect/connect.ts";
+import type { StorageNode } from "../library/join/storage-node.ts";
 import type { JoinOptions } from "../library/node/join-options.ts";
 import { openLog } from "../library/observe/log.ts";
-import { OWNERS } from "../library/owners.ts";
+import { OWNERS } from "../library/connect/owners.ts";
 import { Prng } from "../common/base/prng.ts";
 import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
 import { Client } from "../library/client/client.ts";

@@ -1,6 +1,6 @@
 // The cluster id in a claim, and the addresses that a node may advertise.
 import { expect, test } from "vitest";
-import { foreignClaim, headersToClaim, isAddress } from "../../src/library/claim.ts";
+import { foreignClaim, headersToClaim, isAddress } from "../../src/library/request/claim.ts";
 import { World } from "../kit/virtual/world.ts";
 
 test("an address has a port that exists, and brackets around an IPv6 host", () => {

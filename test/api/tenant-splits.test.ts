@@ -6,7 +6,7 @@ import { Prng } from "../../src/common/base/prng.ts";
 import { spanContains } from "../../src/common/base/span.ts";
 import { tupleToKey } from "../../src/common/keys/composite/tuple.ts";
 import type { DecideBounds } from "../../src/library/fence/group/wishes.ts";
-import type { KeyspaceOptions } from "../../src/library/keyspace-terms.ts";
+import type { KeyspaceOptions } from "../../src/library/connect/keyspace-terms.ts";
 import { readPage } from "../docs/pages.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { MoverWorld, textOf } from "../mover/world.ts";

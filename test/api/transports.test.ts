@@ -5,7 +5,7 @@ import { sendRequest } from "../../src/library/http/fetch.ts";
 import { prepareRequest } from "../../src/library/http/prepare.ts";
 import { toRoutedResponse as present } from "../../src/library/http/received.ts";
 import { ANSWERED_HEADER } from "../../src/library/http/response.ts";
-import { callTarget } from "../../src/library/routes.ts";
+import { callTarget } from "../../src/library/routes/routes.ts";
 import { Attempt } from "../../src/library/client/routing/attempts/attempt.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";

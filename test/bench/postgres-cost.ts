@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import pg from "pg";
-import { digestOf } from "../../src/library/operation.ts";
+import { digestOf } from "../../src/library/request/operation.ts";
 import type { Epoch } from "../../src/common/base/brands.ts";
 import { type FencedContext, postgresFence } from "../../src/library/postgres/index.ts";
 import { releasedBuild } from "../kit/processes/builds.ts";

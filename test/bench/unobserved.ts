@@ -3,8 +3,8 @@
  * the cheapest HTTP request that there is: in one process, without sockets, to an empty handler.
  */
 
-import { NodeObserver } from "../../src/library/observe/node-observer.ts";
-import { RouteObserver } from "../../src/library/observe/route-observer.ts";
+import { NodeObserver } from "../../src/library/node/node-observer.ts";
+import { RouteObserver } from "../../src/library/routes/route-observer.ts";
 import { traceHeaders } from "../../src/library/observe/tracing.ts";
 import { systemClock as clock } from "../../src/directory/server/transport/system.ts";
 import { createTestCluster } from "../../src/testing/index.ts";

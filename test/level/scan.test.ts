@@ -9,7 +9,7 @@ import {
 import { positionOf } from "../../src/common/keys/index.ts";
 import type { ScanPage } from "../../src/library/level/index.ts";
 import { there } from "../there.ts";
-import { Rejection } from "../../src/library/node/request.ts";
+import { Rejection } from "../../src/library/request/context.ts";
 import { LevelWorld } from "./world.ts";
 
 const byText = (a: string, b: string): number => (a < b ? -1 : Number(a > b));

@@ -1,6 +1,6 @@
 import { Metadata, type sendUnaryData } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { claimToHeaders } from "../../src/library/claim.ts";
+import { claimToHeaders } from "../../src/library/request/claim.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { type Claim, namespaceOf, receiptOf, type SelfReplicatingStore } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { MemoryGuard } from "../../src/cli/sidecar/memory/memory-guard.ts";
 import type { MemoryMode } from "../../src/cli/sidecar/memory/modes.ts";
-import { StorageNode } from "../../src/library/node/storage-node.ts";
+import { StorageNode } from "../../src/library/join/storage-node.ts";
 import { OWN_SERVICE, upstreamSender } from "../../src/library/proxy/service/upstream.ts";
 import { expectedOf } from "../../src/library/client/expected-range.ts";
 import { VirtualClock } from "../../src/testing/index.ts";

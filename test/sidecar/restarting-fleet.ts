@@ -3,7 +3,7 @@
 import { expect, onTestFinished } from "vitest";
 import { MemoryGuard } from "../../src/cli/sidecar/memory/memory-guard.ts";
 import { Untouched } from "../../src/cli/sidecar/memory/untouched.ts";
-import { StorageNode } from "../../src/library/node/storage-node.ts";
+import { StorageNode } from "../../src/library/join/storage-node.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Turns } from "../../src/directory/balancer/observe/readiness/turns.ts";
 import { RootContact } from "../../src/directory/server/features/placement/root-contact.ts";
-import { StorageNode } from "../../src/library/node/storage-node.ts";
+import { StorageNode } from "../../src/library/join/storage-node.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { byCode } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";

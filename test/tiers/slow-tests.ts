@@ -19,7 +19,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `src/directory/raft src/directory/replica src/directory/machine src/directory/server
       src/directory/balancer src/directory/fanout src/directory/storage src/library/client
       src/library/fence src/library/node src/library/replication src/library/work src/testing
-      test/sim test/invariants`,
+      test/sim test/invariants src/library/join src/library/request`,
     tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
       sim/gray/overload/mutants sim/heartbeats/mutants sim/data/tools/mutants
       sim/data/fleet/mutants sim/planner/seeds week`,
@@ -62,7 +62,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: `docs/operate src/common/tls src/cli/flags src/cli/verbs src/directory/server/config
-      src/library/connect.ts src/library/replication/grpc`,
+      src/library/connect/connect.ts src/library/replication/grpc`,
     tests: "integration/security/three-machines",
   },
   {
@@ -72,7 +72,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: `src/common/disk src/directory/backup src/directory/machine src/directory/storage
-      src/library/fence src/library/level src/library/node src/library/replication src/cli/archive`,
+      src/library/fence src/library/level src/library/node src/library/replication src/cli/archive
+      src/library/join src/library/request`,
     tests: "compat/replicated/older-data compat/replicated/data-of-0-5",
   },
   {
@@ -81,19 +82,21 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: `src/directory/balancer src/library/node src/library/replication src/library/level
-      src/cli/demo`,
+      src/cli/demo src/library/join src/library/request`,
     tests: `integration/demo/balance integration/demo/hot-keys integration/demo/large-move
       integration/counters integration/placement integration/api/rolling-restart`,
   },
   {
-    sources: "src/library/proxy src/library/http src/cli/sidecar src/cli/verbs/sidecar",
+    sources: `src/library/proxy src/library/http src/cli/sidecar src/cli/verbs/sidecar
+      src/library/http-client src/library/request src/library/routes`,
     tests: `integration/sidecar-load integration/counters integration/sidecar-software/mcp
       integration/sidecar-software/socket-io integration/sidecar-software/y-websocket
       integration/sidecar/verbs integration/security/every-address`,
   },
   {
     sources: `deploy/haproxy deploy/nginx docs/build/routing-tier.md docs/examples/python-tier
-      src/library/proxy src/cli/sidecar src/directory/server/features/watch test/bench/sidecar`,
+      src/library/proxy src/cli/sidecar src/directory/server/features/watch test/bench/sidecar
+      src/library/request`,
     tests: "integration/routing-tier",
   },
   {
@@ -141,7 +144,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: `docs/examples/sqlite-tenants src/directory/balancer src/library/node
-      src/library/proxy`,
+      src/library/proxy src/library/join src/library/request`,
     tests: "integration/sqlite-tenants",
   },
   {
@@ -176,7 +179,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   { sources: "test/bench", tests: "integration/bench" },
   {
     sources: `src/library/proxy src/library/node src/cli/sidecar src/cli/verbs/sidecar
-      src/directory/balancer docs/build/http-services.md test/integration/sidecar-software`,
+      src/directory/balancer docs/build/http-services.md test/integration/sidecar-software
+      src/library/join src/library/request`,
     tests: "integration/sidecar-memory/rows",
   },
 ];

@@ -32,7 +32,7 @@ import { KeyspaceKinds, withLayouts } from "../../src/library/fence/lineage/keys
 import { NodeHistory } from "../../src/library/fence/lineage/node-history.ts";
 import { withEpochs } from "../../src/library/fence/lineage/seen-epochs.ts";
 import { SeatEventQueue } from "../../src/library/fence/seat-events.ts";
-import { endpointOf } from "../../src/library/http/client/endpoint.ts";
+import { endpointOf } from "../../src/library/http-client/endpoint.ts";
 import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
 import { Horizon } from "../../src/library/replication/store/horizon.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";

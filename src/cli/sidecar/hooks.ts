@@ -4,7 +4,7 @@
  * every range. A service that was only frozen keeps its state, and hears what it has missed.
  */
 
-import { toError } from "../../library/errors.ts";
+import { toError } from "../../library/request/errors.ts";
 import { bytesToHex } from "../../common/base/bytes.ts";
 import { joinSpans, spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
 import type { Timers } from "../../library/client/ports.ts";

@@ -6,7 +6,7 @@
 
 import { EventEmitter } from "node:events";
 import { connect } from "node:net";
-import { toError } from "../../library/errors.ts";
+import { toError } from "../../library/request/errors.ts";
 import { limited, linkAborts, sleep, Waker } from "../../library/client/wait.ts";
 import { splitAddress } from "../../directory/server/config/schema.ts";
 import { systemTimers } from "../../directory/server/transport/system.ts";

@@ -10,12 +10,12 @@ import { refusalToHttp } from "../client/http-signals.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { headersToClaim } from "../claim.ts";
-import { checkLimits } from "../errors.ts";
+import { headersToClaim } from "../request/claim.ts";
+import { checkLimits } from "../request/errors.ts";
 import { isIdempotentMethod } from "../node/repeats.ts";
-import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
+import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../request/context.ts";
 import { type RequestPath, STRAY_WRITE } from "../node/request-path.ts";
-import { digestOf, isChosenId, isComparable, routeOf } from "../operation.ts";
+import { digestOf, isChosenId, isComparable, routeOf } from "../request/operation.ts";
 import { collectBody } from "./body.ts";
 import { callerOf, isDenial, type Sender } from "./caller.ts";
 import {

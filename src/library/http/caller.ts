@@ -7,7 +7,7 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
-import { digestOf, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../operation.ts";
+import { digestOf, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../request/operation.ts";
 
 /** Who is behind a request: a program of the cluster, or a caller with this client certificate. */
 export type Sender =

@@ -4,9 +4,9 @@
  */
 
 import { ok } from "../../common/base/result.ts";
-import { PROOF_HEADER } from "../caller-proof.ts";
+import { PROOF_HEADER } from "../request/caller-proof.ts";
 import type { HttpForwarder } from "./answer.ts";
-import type { NodeAgent } from "./client/node-agent.ts";
+import type { NodeAgent } from "../http-client/node-agent.ts";
 import { sendRequest } from "./fetch.ts";
 import { toWebResponse } from "./received.ts";
 import { FRAMING_HEADERS, RESPONSE_BYTES_MAX } from "./response.ts";

@@ -6,8 +6,8 @@
 
 import type { IncomingMessage } from "node:http";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";
-import { hostKey } from "../proxy/key/host.ts";
-import { decodeLoosely } from "../proxy/key/text.ts";
+import { hostKey } from "../request/key/host.ts";
+import { decodeLoosely } from "../request/key/text.ts";
 import { isFromProxy } from "./caller.ts";
 
 /** A shorter key can occur in a header by chance, such as in a length. */

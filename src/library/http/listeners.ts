@@ -9,7 +9,7 @@ import type { FastifyInstance, FastifyPluginCallback, FastifyRequest } from "fas
 import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
 import { httpForwarder } from "./forward.ts";
 import { Senders } from "./senders.ts";
-import type { Host } from "../host.ts";
+import type { Host } from "../host/host.ts";
 import type { HttpResult } from "./response.ts";
 import type { OutgoingBody } from "./streams/outgoing-body.ts";
 

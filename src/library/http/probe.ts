@@ -4,14 +4,14 @@
  */
 
 import type { Probe, Probed } from "../client/routing/attempts/unreachable.ts";
-import { claimToHeaders } from "../claim.ts";
-import { toError } from "../errors.ts";
-import type { Host } from "../host.ts";
+import { claimToHeaders } from "../request/claim.ts";
+import { toError } from "../request/errors.ts";
+import type { Host } from "../host/host.ts";
 import { TIMEOUT_HEADER } from "./answer.ts";
-import { endpointOf } from "./client/endpoint.ts";
-import { HttpExchange } from "./client/exchange.ts";
-import type { ResponseHead } from "./client/response-head.ts";
-import type { ExchangeHandler } from "./client/types.ts";
+import { endpointOf } from "../http-client/endpoint.ts";
+import { HttpExchange } from "../http-client/exchange.ts";
+import type { ResponseHead } from "../http-client/response-head.ts";
+import type { ExchangeHandler } from "../http-client/types.ts";
 import { STREAM_HEADER } from "./response.ts";
 
 const KEY = Buffer.from("#probe");

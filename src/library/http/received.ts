@@ -3,7 +3,7 @@
  * `routes.fetch`, and a plain object from `routes.request`, which saves the web stream.
  */
 
-import type { ResponseHead } from "./client/response-head.ts";
+import type { ResponseHead } from "../http-client/response-head.ts";
 import { markDecoded } from "./decode.ts";
 
 /** The handler's response, as `routes.request` returns it. */

@@ -11,7 +11,7 @@ import { compareEndKeys, type Span } from "../../common/base/span.ts";
 import { localError, localRefusal } from "../client/errors.ts";
 import { TOKEN_KEY_BYTES } from "../../common/keys/token.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { Rejection, type RequestContext } from "../node/request.ts";
+import { Rejection, type RequestContext } from "../request/context.ts";
 import type { RoutedResponse } from "./received.ts";
 
 /** The span that is left, as `START.END` in base64url. An empty END is no bound. */

@@ -18,10 +18,10 @@ import {
   onBehalfOf,
   OWN_REQUEST,
   PROOF_HEADER,
-} from "../caller-proof.ts";
-import type { CheckedClaim } from "../claim.ts";
-import type { Host } from "../host.ts";
-import { digestOf } from "../operation.ts";
+} from "../request/caller-proof.ts";
+import type { CheckedClaim } from "../request/claim.ts";
+import type { Host } from "../host/host.ts";
+import { digestOf } from "../request/operation.ts";
 import {
   certificateOf,
   CHOSEN_HEADER,

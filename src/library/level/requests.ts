@@ -4,7 +4,7 @@
 
 import { serialize } from "node:v8";
 import { receiptWith } from "../node/moving/receipts.ts";
-import { Rejection, type RequestContext } from "../node/request.ts";
+import { Rejection, type RequestContext } from "../request/context.ts";
 import { type Writer, WRITERS } from "../node/writer.ts";
 import {
   type Bytes,

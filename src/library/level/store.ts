@@ -3,14 +3,14 @@
  * receipt always stands for the whole operation.
  */
 
-import { checkLimits } from "../errors.ts";
+import { checkLimits } from "../request/errors.ts";
 import { nextHeaders } from "../http/scan.ts";
 import { partialReceipt } from "../node/moving/receipts.ts";
 import { noteGet, noteScan } from "../node/moving/store-reads.ts";
 import { checkLocal, lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
-import type { RequestContext } from "../node/request.ts";
+import type { RequestContext } from "../request/context.ts";
 import { type Writer, WRITERS } from "../node/writer.ts";
-import { RunningHandler } from "../running-handler.ts";
+import { RunningHandler } from "../request/running-handler.ts";
 import { compareBytes } from "../../common/base/bytes.ts";
 import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
 import type { EpochMemory } from "../fence/index.ts";

@@ -6,12 +6,12 @@
  * A key has a line only while some request has its turn. A write to any other key passes at once.
  */
 
-import { hasOpenCall } from "../call-chain.ts";
+import { hasOpenCall } from "../request/call-chain.ts";
 import { lostLease } from "../node/moving/write-fence.ts";
 import { describeKey } from "../node/node-queue.ts";
-import { Rejection } from "../node/request.ts";
+import { Rejection } from "../request/context.ts";
 import type { Writer } from "../node/writer.ts";
-import type { RunningHandler } from "../running-handler.ts";
+import type { RunningHandler } from "../request/running-handler.ts";
 
 /** So often a waiting request checks its lease, its caller, and whether it is in a cycle. */
 const LOOK_MS = 1_000;

@@ -12,14 +12,14 @@ import { type Admission, JoinedAdmissions } from "../fence/guard/admission.ts";
 import { positionOf } from "../../common/keys/position.ts";
 import type { UsedKey } from "../replication/mover.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import type { CheckedClaim } from "../claim.ts";
+import type { CheckedClaim } from "../request/claim.ts";
 import { RunningRequest } from "./life/running-requests.ts";
 import { hasJoined } from "./misplaced-ranges.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
 import type { RangeEntry } from "./ranges/range-entry.ts";
-import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
+import { overwrite, type RequestContext, type RunOptions, type Some } from "../request/context.ts";
 import { WRITERS } from "./writer.ts";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";
 

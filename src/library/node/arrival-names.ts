@@ -2,8 +2,8 @@
  * The names under which a request waits in the node's queue: its key, and its operation.
  */
 
-import { keyToHeader, operationIdToText } from "../claim.ts";
-import type { Arrival } from "../observe/node-observer.ts";
+import { keyToHeader, operationIdToText } from "../request/claim.ts";
+import type { Arrival } from "./node-observer.ts";
 
 /** Names the key with its keyspace. The request has not been checked yet. */
 export function keyOf({ claim, headers }: Arrival): string | undefined {

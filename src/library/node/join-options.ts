@@ -14,11 +14,11 @@ import {
   type SelfReplicatingStore,
 } from "../replication/range-mover.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
-import { isAddress } from "../claim.ts";
-import { checkLimits } from "../errors.ts";
+import { isAddress } from "../request/claim.ts";
+import { checkLimits } from "../request/errors.ts";
 import { checkServed, namedKeyspaces } from "../fence/served-keyspaces.ts";
-import { isNodeAddress } from "../http/address.ts";
-import { keyReader, type KeySource } from "../proxy/key/reader.ts";
+import { isNodeAddress } from "../request/address.ts";
+import { keyReader, type KeySource } from "../request/key/reader.ts";
 import type { DeduplicationLimits } from "./operations.ts";
 import { isName } from "../../common/wire/limits.ts";
 

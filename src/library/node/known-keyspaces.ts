@@ -9,7 +9,7 @@ import { leaseCall } from "../client/calls/lease-call.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
-import type { Host } from "../host.ts";
+import type { Host } from "../host/host.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 
 /** All records are read when the copy has doubled and grown by so many, to drop deleted ones. */

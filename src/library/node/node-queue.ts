@@ -11,13 +11,13 @@
 
 import type { Result } from "../../common/base/result.ts";
 import { keyToText } from "../../common/keys/text.ts";
-import { hasOpenCall } from "../call-chain.ts";
+import { hasOpenCall } from "../request/call-chain.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import { IN_FLIGHT_MAX, type Patience, RequestQueue } from "../fence/guard/request-queue.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
-import { Rejection, type RequestContext } from "./request.ts";
+import { Rejection, type RequestContext } from "../request/context.ts";
 import { keyDigest, type SecretCheck } from "../fence/load/secret-keys.ts";
 
 /** The share of the places that the line for ranges, or that for one key, may take. */

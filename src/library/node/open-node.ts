@@ -11,10 +11,10 @@ import { OwnMeasures } from "../fence/load/own-measures.ts";
 import { registerProcess } from "../fence/registration.ts";
 import { Seat } from "../fence/seat.ts";
 import type { SeatEvent } from "../fence/seat-events.ts";
-import type { Host } from "../host.ts";
-import { registeredAddress } from "../http/address.ts";
-import { NodeObserver } from "../observe/node-observer.ts";
-import { keyRulesOf } from "../proxy/key/rules.ts";
+import type { Host } from "../host/host.ts";
+import { registeredAddress } from "../request/address.ts";
+import { NodeObserver } from "./node-observer.ts";
+import { keyRulesOf } from "../request/key/rules.ts";
 import { withKeyspaces } from "./implied-keyspace.ts";
 import {
   checkJoinOptions,

@@ -11,7 +11,7 @@ import { untilAdmitted } from "../fence/lineage/admission.ts";
 import { NodeLineage } from "../fence/lineage/node-lineage.ts";
 import { namedKeyspaces } from "../fence/served-keyspaces.ts";
 import type { NodeData } from "../fence/stores/node-data.ts";
-import type { Host } from "../host.ts";
+import type { Host } from "../host/host.ts";
 import { lineageStoreOf } from "../replication/store/store-lineage.ts";
 import { checkNoOtherData } from "./implied-keyspace.ts";
 import { checkCanReplicate, dataDirOf, type JoinOptions, neededKeyspaces } from "./join-options.ts";

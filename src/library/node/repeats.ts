@@ -8,8 +8,8 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { reasonRow } from "../../common/wire/errors.ts";
 import { localRefusal } from "../client/errors.ts";
 import { NO_RECEIPT, UNSTARTED } from "../client/routing/attempts/attempt.ts";
-import { isWithdrawable } from "../running-handler.ts";
-import { Rejection } from "./request.ts";
+import { isWithdrawable } from "../request/running-handler.ts";
+import { Rejection } from "../request/context.ts";
 
 /** RFC 9110 §9.2.2. */
 const IDEMPOTENT_METHODS: ReadonlySet<unknown> = new Set([

@@ -19,11 +19,11 @@ import { isHashed } from "../../common/keys/position.ts";
 import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { type CheckedClaim, foreignClaim } from "../claim.ts";
-import { toError } from "../errors.ts";
-import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
-import { isSameBody, isSameCaller, otherBody, otherCaller } from "../operation.ts";
-import { RunningHandler } from "../running-handler.ts";
+import { type CheckedClaim, foreignClaim } from "../request/claim.ts";
+import { toError } from "../request/errors.ts";
+import type { Arrival, NodeObserver } from "./node-observer.ts";
+import { isSameBody, isSameCaller, otherBody, otherCaller } from "../request/operation.ts";
+import { RunningHandler } from "../request/running-handler.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
 import { keyOf, operationOf } from "./arrival-names.ts";
 import { type Delivery, OwnerDelivery, replicaDelivery, takeStream } from "./delivery/delivery.ts";
@@ -38,7 +38,7 @@ import {
   spentRefusal,
 } from "./operations.ts";
 import { afterNestedWrite, noReceipt, vouchForRepeats } from "./repeats.ts";
-import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
+import { Rejection, type RequestContext, type RunOptions, type Some } from "../request/context.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;

@@ -4,9 +4,9 @@
  */
 
 import type { JointAdmission } from "../fence/guard/admission.ts";
-import type { RunningHandler } from "../running-handler.ts";
+import type { RunningHandler } from "../request/running-handler.ts";
 import type { KnownKeyspaces } from "./known-keyspaces.ts";
-import type { RequestContext } from "./request.ts";
+import type { RequestContext } from "../request/context.ts";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";
 
 export interface Writer {

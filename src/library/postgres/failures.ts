@@ -4,8 +4,8 @@
  */
 
 import { isError } from "../../common/base/result.ts";
-import { toError } from "../errors.ts";
-import { Rejection } from "../node/request.ts";
+import { toError } from "../request/errors.ts";
+import { Rejection } from "../request/context.ts";
 import type { Reason } from "../../common/wire/errors.ts";
 import { SAVEPOINT } from "./nested-transactions.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { RunningHandler } from "../running-handler.ts";
+import { RunningHandler } from "../request/running-handler.ts";
 import {
   type PostgresClient,
   type PostgresPool,

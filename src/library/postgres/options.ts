@@ -3,10 +3,10 @@
  */
 
 import { hash } from "node:crypto";
-import { keyToHeader } from "../claim.ts";
-import { checkLimits } from "../errors.ts";
-import type { RequestContext } from "../node/request.ts";
-import { digestOf } from "../operation.ts";
+import { keyToHeader } from "../request/claim.ts";
+import { checkLimits } from "../request/errors.ts";
+import type { RequestContext } from "../request/context.ts";
+import { digestOf } from "../request/operation.ts";
 import { bytesToHex, EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { optionCheck } from "../../common/base/text/unknown-options.ts";
 import { APPLICATION_ROUTE } from "./sql/operations.ts";

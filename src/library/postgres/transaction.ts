@@ -3,7 +3,7 @@
  * three round trips. COMMIT travels alone, so that any earlier failure has a certain outcome.
  */
 
-import { isSameBody, otherBody } from "../operation.ts";
+import { isSameBody, otherBody } from "../request/operation.ts";
 import { type PostgresClient, queryAll } from "./connection.ts";
 import {
   codeOf,

@@ -11,17 +11,17 @@ import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Refusal, Suspect } from "../../common/wire/api.ts";
-import { ageIn, checkClaim, headersToClaim } from "../claim.ts";
-import { checkLimits } from "../errors.ts";
-import type { Host } from "../host.ts";
+import { ageIn, checkClaim, headersToClaim } from "../request/claim.ts";
+import { checkLimits } from "../request/errors.ts";
+import type { Host } from "../host/host.ts";
 import { callerOf, CHOSEN_HEADER } from "../http/caller.ts";
 import { Senders } from "../http/senders.ts";
 import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
 import { isEventSource, REPEAT_HEADER } from "./headers.ts";
-import { mayBeUnder } from "./key/path.ts";
-import { keyReader, type KeyReader } from "./key/reader.ts";
+import { mayBeUnder } from "../request/key/path.ts";
+import { keyReader, type KeyReader } from "../request/key/reader.ts";
 import {
   type ProxyOptions,
   type ProxyStats,

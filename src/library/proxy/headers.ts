@@ -6,11 +6,11 @@
 import type { IncomingMessage } from "node:http";
 import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
 import type { Span } from "../../common/base/span.ts";
-import { AGE_HEADER, keyToHeader } from "../claim.ts";
-import type { ResponseHead } from "../http/client/response-head.ts";
+import { AGE_HEADER, keyToHeader } from "../request/claim.ts";
+import type { ResponseHead } from "../http-client/response-head.ts";
 import { ANSWERED_HEADER } from "../http/response.ts";
-import type { RequestContext } from "../node/request.ts";
-import { digestOf } from "../operation.ts";
+import type { RequestContext } from "../request/context.ts";
+import { digestOf } from "../request/operation.ts";
 
 export type AddedHeaders = Readonly<Record<string, string>>;
 

@@ -6,11 +6,11 @@
 
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES } from "../../common/base/bytes.ts";
-import { toError } from "../errors.ts";
-import { HttpExchange } from "../http/client/exchange.ts";
-import type { Pool } from "../http/client/pool.ts";
-import type { ResponseHead } from "../http/client/response-head.ts";
-import type { BodySink, Endpoint, ExchangeHandler } from "../http/client/types.ts";
+import { toError } from "../request/errors.ts";
+import { HttpExchange } from "../http-client/exchange.ts";
+import type { Pool } from "../http-client/pool.ts";
+import type { ResponseHead } from "../http-client/response-head.ts";
+import type { BodySink, Endpoint, ExchangeHandler } from "../http-client/types.ts";
 import { isEventStream } from "../http/response.ts";
 import type { Call } from "./caller/call.ts";
 import { answerHeaders, LARGE_RESPONSE, pairsOf, responseHeaders } from "./headers.ts";

@@ -7,7 +7,7 @@ import type { Server } from "node:http";
 import { hasJoined } from "../node/misplaced-ranges.ts";
 import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
-import { KeyRuleReporter } from "./key/reporter.ts";
+import { KeyRuleReporter } from "./key-reporter.ts";
 import { attachAtPort, middleware, proxyListener } from "./listeners.ts";
 import type { Middleware, ProxyListener, ProxyOptions, ShardingOptions } from "./options.ts";
 import { applicationService } from "./service/application.ts";

@@ -10,7 +10,7 @@ import { localRefusal } from "../client/errors.ts";
 import { Attempt } from "../client/routing/attempts/attempt.ts";
 import type { AttemptControl } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
-import type { ResponseHead } from "../http/client/response-head.ts";
+import type { ResponseHead } from "../http-client/response-head.ts";
 import { failureOf } from "../http/fetch.ts";
 import { ANSWERED_HEADER } from "../http/response.ts";
 import type { Call } from "./caller/call.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
-import type { RequestContext } from "../node/request.ts";
-import type { KeySource } from "./key/reader.ts";
+import type { RequestContext } from "../request/context.ts";
+import type { KeySource } from "../request/key/reader.ts";
 
 export const WAITING_MAX = 4_096;
 export const REPLAY_BYTES_MAX: number = 1024 * 1024;

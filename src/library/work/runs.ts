@@ -14,7 +14,7 @@ import type {
   RangeParticipant,
   Reshaped,
 } from "../fence/participant.ts";
-import { toError } from "../errors.ts";
+import { toError } from "../request/errors.ts";
 import { FinalFlushError } from "../node/ranges/failed-flushes.ts";
 import { PendingLosses } from "../node/ranges/pending-losses.ts";
 import { discardPrepared } from "../node/ranges/prepared.ts";

@@ -6,9 +6,9 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import { Duplex } from "node:stream";
 import { defer } from "../../library/client/grpc/event-loop.ts";
-import { withoutScheme } from "../../library/http/address.ts";
-import { NodeAgent } from "../../library/http/client/node-agent.ts";
-import type { Dial } from "../../library/http/client/types.ts";
+import { withoutScheme } from "../../library/request/address.ts";
+import { NodeAgent } from "../../library/http-client/node-agent.ts";
+import type { Dial } from "../../library/http-client/types.ts";
 
 /** A writer waits when its reader is so far behind, as it would with TCP. */
 const WINDOW_BYTES = 1024 * 1024;

@@ -1,7 +1,7 @@
 // Hand-overs go at the application's pace, and stall as few requests as they can (law 40).
 import { expect, test } from "vitest";
 import { SpanQueue } from "../../../src/cli/sidecar/span-queue.ts";
-import { StorageNode } from "../../../src/library/node/storage-node.ts";
+import { StorageNode } from "../../../src/library/join/storage-node.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { JoinOptions, OwnedRange } from "../../../src/index.ts";
 import { there } from "../../there.ts";

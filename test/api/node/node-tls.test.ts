@@ -10,14 +10,14 @@ import {
   isNodeAddress,
   registeredAddress,
   withoutScheme,
-} from "../../../src/library/http/address.ts";
+} from "../../../src/library/request/address.ts";
 import { sendRequest } from "../../../src/library/http/fetch.ts";
 import { prepareRequest } from "../../../src/library/http/prepare.ts";
 import { toRoutedResponse as present } from "../../../src/library/http/received.ts";
 import { httpForwarder } from "../../../src/library/http/forward.ts";
-import { NodeAgent, type NodeAgentParts } from "../../../src/library/http/client/node-agent.ts";
+import { NodeAgent, type NodeAgentParts } from "../../../src/library/http-client/node-agent.ts";
 import { transferAddressesOf } from "../../../src/library/node/moving/transfer-port.ts";
-import { callTarget, type GrpcTarget } from "../../../src/library/routes.ts";
+import { callTarget, type GrpcTarget } from "../../../src/library/routes/routes.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { advertisedAddress } from "../../../src/cli/verbs/sidecar/port-security.ts";
 import { openLog } from "../../../src/library/observe/log.ts";

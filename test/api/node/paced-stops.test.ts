@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { OwnedRange } from "../../../src/library/fence/participant.ts";
 import type { JoinOptions } from "../../../src/library/node/join-options.ts";
 import { StopTime } from "../../../src/library/node/life/stop-time.ts";
-import type { StorageNode } from "../../../src/library/node/storage-node.ts";
+import type { StorageNode } from "../../../src/library/join/storage-node.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";

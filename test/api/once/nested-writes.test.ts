@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { Rejection, type RequestContext, type RouteError } from "../../../src/index.ts";
-import { RunningHandler } from "../../../src/library/running-handler.ts";
+import { RunningHandler } from "../../../src/library/request/running-handler.ts";
 import { latch } from "../../kit/virtual/time.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { fleet, send } from "../proxy/fleet.ts";

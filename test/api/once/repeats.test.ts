@@ -2,7 +2,7 @@
 import { Metadata } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import type { HttpOptions, RouteError } from "../../../src/index.ts";
-import { claimToHeaders } from "../../../src/library/claim.ts";
+import { claimToHeaders } from "../../../src/library/request/claim.ts";
 import { Application } from "../application.ts";
 import { latch } from "../../kit/virtual/time.ts";
 import { World } from "../../kit/virtual/world.ts";

@@ -1,7 +1,7 @@
 // Writes that cannot be repeated, while a hand-over meets a slow owner or a paused proxy.
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/library/http/client/pool.ts";
+import { Pool } from "../../../src/library/http-client/pool.ts";
 import { HELD_HEADER } from "../../../src/library/proxy/headers.ts";
 import { there } from "../../there.ts";
 import { FACES, fleet, send } from "./fleet.ts";

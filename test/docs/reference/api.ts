@@ -9,10 +9,13 @@ const ROOT = new URL("../../../", import.meta.url);
 
 /** An export goes in the first section whose pattern matches its source file. */
 const SECTIONS: readonly (readonly [string, RegExp])[] = [
-  ["Connecting", /library\/(connect|cadastre|keyspace-terms|observe)|tls-files|rpcs\/keyspaces/],
-  ["Storage nodes", /library\/(node\/(?!moving)|http\/(answer|response))|fence\/guard/],
-  ["Routing", /library\/(routes|claim|http)|routing\/types/],
-  ["Workers", /library\/work/],
+  ["Connecting", /library\/(connect|observe)|tls-files|rpcs\/keyspaces/],
+  [
+    "Storage nodes",
+    /library\/(node\/(?!moving)|join\/(?!work)|request\/context|http\/(answer|response))|fence\/guard/,
+  ],
+  ["Routing", /library\/(routes|request\/claim|http)|routing\/types/],
+  ["Workers", /library\/(join\/)?work/],
   ["Moving data", /replication\/|moving\//],
   ["Errors and other types", /./],
 ];

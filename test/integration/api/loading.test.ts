@@ -135,7 +135,7 @@ test("a verb loads only what it uses", async () => {
   const status = await verb("status", "--timeout=100ms", `--endpoints=${await freeAddress()}`);
   expect(status.packages).toEqual(GRPC);
   expect(status.folders).toContain("cli/verbs/status");
-  expect(status.folders.filter((one) => /raft|machine|library\/node/.test(one))).toEqual([]);
+  expect(status.folders.filter((one) => /raft|machine|library\/(node|join)/.test(one))).toEqual([]);
 });
 
 test("every file loads where require cannot take an ES module", async () => {
@@ -189,7 +189,7 @@ test("a stack trace names the function, and with source maps its source", async 
   expect(await printedBy(script)).toMatch(/at (Module\.)?connect \(.*dist\/bundle\/.*\.js:\d+/);
   const mapped = String(await printedBy(script, "--enable-source-maps"));
   const [, file = "", line = ""] = /\((.*):(\d+):\d+\)/.exec(mapped) ?? [];
-  expect(file).toBe(path.join(ROOT, "src/library/connect.ts"));
+  expect(file).toBe(path.join(ROOT, "src/library/connect/connect.ts"));
   expect(readFileSync(file, "utf8").split("\n")[Number(line) - 1]).toContain(
     "not a server address",
   );

@@ -1,9 +1,9 @@
 // Clients of a virtual cluster for tests of single cases: real clients over channels onto whole
 // servers. A call takes 1 ms each way, ends with its server, and can be tampered with on its way
 // back, after it took effect. Watches are the server's own, with nothing in between.
-import { Cadastre } from "../../../src/library/cadastre.ts";
-import { OWNERS } from "../../../src/library/owners.ts";
-import type { Host } from "../../../src/library/host.ts";
+import { Cadastre } from "../../../src/library/connect/cadastre.ts";
+import { OWNERS } from "../../../src/library/connect/owners.ts";
+import type { Host } from "../../../src/library/host/host.ts";
 import type { ServerId } from "../../../src/common/base/brands.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { failed, type Result } from "../../../src/common/base/result.ts";

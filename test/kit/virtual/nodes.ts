@@ -1,8 +1,8 @@
 // Real storage nodes on a virtual cluster, which places their ranges. The test moves the clock.
-import type { Cadastre } from "../../../src/library/cadastre.ts";
-import type { KeyspaceOptions } from "../../../src/library/keyspace-terms.ts";
+import type { Cadastre } from "../../../src/library/connect/cadastre.ts";
+import type { KeyspaceOptions } from "../../../src/library/connect/keyspace-terms.ts";
 import type { JoinOptions } from "../../../src/library/node/join-options.ts";
-import type { StorageNode } from "../../../src/library/node/storage-node.ts";
+import type { StorageNode } from "../../../src/library/join/storage-node.ts";
 import type { Client } from "../../../src/library/client/client.ts";
 import { CoordinationError } from "../../../src/library/client/errors.ts";
 import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";

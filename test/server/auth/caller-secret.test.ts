@@ -7,7 +7,7 @@ import {
   secretOfKeyspace,
 } from "../../../src/common/wire/rpcs/cluster/caller-secret.ts";
 import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
-import { CallerProofs, OWN_REQUEST } from "../../../src/library/caller-proof.ts";
+import { CallerProofs, OWN_REQUEST } from "../../../src/library/request/caller-proof.ts";
 import { Rig, valueOf } from "../../heartbeat/rig.ts";
 import { clientOf, routerOver } from "../../kit/virtual/clients.ts";
 import { WAIT } from "../../kit/virtual/cluster.ts";

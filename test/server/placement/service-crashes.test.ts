@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
 import { TUNING } from "../../../src/directory/balancer/tuning.ts";
-import { StorageNode } from "../../../src/library/node/storage-node.ts";
+import { StorageNode } from "../../../src/library/join/storage-node.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";
 

@@ -4,10 +4,10 @@
  * passes that clock's gate. So a process can be killed or frozen between any two of its steps.
  */
 
-import type { Cadastre } from "../../../src/library/cadastre.ts";
-import type { KeyspaceOptions } from "../../../src/library/keyspace-terms.ts";
+import type { Cadastre } from "../../../src/library/connect/cadastre.ts";
+import type { KeyspaceOptions } from "../../../src/library/connect/keyspace-terms.ts";
 import type { JoinOptions } from "../../../src/library/node/join-options.ts";
-import type { StorageNode } from "../../../src/library/node/storage-node.ts";
+import type { StorageNode } from "../../../src/library/join/storage-node.ts";
 import type { ServerId } from "../../../src/common/base/brands.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { failed } from "../../../src/common/base/result.ts";

@@ -11,7 +11,7 @@ import { splitAddress } from "../../../directory/server/config/schema.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
 import { Retry } from "../../../library/client/retry.ts";
 import { linkAborts, onAbort } from "../../../library/client/wait.ts";
-import { toError } from "../../../library/errors.ts";
+import { toError } from "../../../library/request/errors.ts";
 import { CliError } from "../../messages/failure.ts";
 import { firstAnswering, freePort, isStillOpen, LOOPBACK, loopbackAddresses } from "./ports.ts";
 import type { ProcessId } from "./process-table.ts";

@@ -1,6 +1,6 @@
 // The mistakes that a sidecar or gateway reports before it joins: flags that contradict each
 // other, and a keyspace that it could not serve.
-import { mayBeUnder } from "../../../library/proxy/key/path.ts";
+import { mayBeUnder } from "../../../library/request/key/path.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import { isLoopback } from "../../../directory/server/config/complete.ts";
 import { splitAddress } from "../../../directory/server/config/schema.ts";

@@ -1,6 +1,6 @@
 // Turns the key flags into the sources that the proxy reads. A bad value is a usage error that
 // names its flag.
-import { keyReader, type KeySource } from "../../../library/proxy/key/reader.ts";
+import { keyReader, type KeySource } from "../../../library/request/key/reader.ts";
 import { usageError } from "../../messages/failure.ts";
 import type { KeyFlags } from "./key-flags.ts";
 

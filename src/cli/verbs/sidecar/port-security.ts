@@ -5,7 +5,7 @@ import { defined } from "../../../common/base/assert.ts";
 import { tlsFilesOf } from "../../../common/tls/tls-files.ts";
 import { workloadNames } from "../../../common/tls/workload-name.ts";
 import { splitAddress } from "../../../directory/server/config/schema.ts";
-import { SecuredCadastre } from "../../../library/connect.ts";
+import { SecuredCadastre } from "../../../library/connect/connect.ts";
 import type { Cadastre, ConnectOptions } from "../../../index.ts";
 import type { CliContext } from "../../context.ts";
 import { tlsOptionsOf } from "../../flags/credentials.ts";

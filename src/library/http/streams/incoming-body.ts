@@ -4,7 +4,7 @@
  */
 
 import type { ReadableByteStreamController } from "node:stream/web";
-import { toError } from "../../errors.ts";
+import { toError } from "../../request/errors.ts";
 import type { Pieces } from "../decode.ts";
 
 /** The connection is held back while more than this waits for the reader. */

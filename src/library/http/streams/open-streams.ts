@@ -10,7 +10,7 @@ import { RouteError } from "../../client/routing/route-error.ts";
 import type { Destination } from "../../client/routing/types.ts";
 import { onAbort } from "../../client/wait.ts";
 import { isReadMethod } from "../answer.ts";
-import type { ResponseHead } from "../client/response-head.ts";
+import type { ResponseHead } from "../../http-client/response-head.ts";
 import { decodePieces } from "../decode.ts";
 import { toWebResponse } from "../received.ts";
 import { type BodySource, IncomingBody } from "./incoming-body.ts";

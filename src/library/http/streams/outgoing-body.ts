@@ -6,7 +6,7 @@
 
 import type { ServerResponse } from "node:http";
 import type { Writable } from "node:stream";
-import { toError } from "../../errors.ts";
+import { toError } from "../../request/errors.ts";
 import type { Streaming } from "../../node/delivery/delivery.ts";
 import type { ResultStream } from "../../node/delivery/result-stream.ts";
 import type { BodyReader } from "./body-reader.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Delivery } from "../../node/delivery/delivery.ts";
-import { Rejection } from "../../node/request.ts";
+import { Rejection } from "../../request/context.ts";
 import type { BodyReader } from "./body-reader.ts";
 
 const UNWANTED =

@@ -5,7 +5,7 @@
  * read may never end, so nothing waits for that, as behind the proxy (law 40).
  */
 
-import type { Host } from "../../host.ts";
+import type { Host } from "../../host/host.ts";
 import type { RunningRequest } from "../life/running-requests.ts";
 import type { Moving } from "../moving/attach-mover.ts";
 import type { NodeQueue } from "../node-queue.ts";

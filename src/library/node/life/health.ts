@@ -8,7 +8,7 @@ import type { GroupId } from "../../../common/base/brands.ts";
 import type { Timers } from "../../client/ports.ts";
 import { sleep } from "../../client/wait.ts";
 import type { EventRange } from "../../fence/seat-events.ts";
-import { toError } from "../../errors.ts";
+import { toError } from "../../request/errors.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import { isInUse } from "../ranges/lifecycle.ts";
 import type { RangeEntry } from "../ranges/range-entry.ts";

@@ -13,7 +13,7 @@ import { type Link, LinkedList } from "../../../common/base/collections/linked-l
 import { type Span, spanContains } from "../../../common/base/span.ts";
 import type { Clock } from "../../client/ports.ts";
 import type { JointAdmission } from "../../fence/guard/admission.ts";
-import type { RequestContext, Some } from "../request.ts";
+import type { RequestContext, Some } from "../../request/context.ts";
 import type { Writer } from "../writer.ts";
 
 /** For so long the slowest request stands for those to come. */

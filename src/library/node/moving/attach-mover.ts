@@ -20,7 +20,7 @@ import { type OpenStore, openStore } from "../../replication/store/open-store.ts
 import { readCleanStop } from "../../replication/store/positions.ts";
 import { judgeGrant, withCopies } from "../../replication/store/vouching.ts";
 import { TlsError } from "../../../common/tls/read-text.ts";
-import type { Host } from "../../host.ts";
+import type { Host } from "../../host/host.ts";
 import type { JoinOptions } from "../join-options.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RangeLife } from "../life/range-life.ts";

@@ -10,9 +10,9 @@ import type { UsedKey } from "../../replication/mover.ts";
 import { ignoreRefusal } from "../../replication/ports.ts";
 import type { Refusal, Route } from "../../../common/wire/api.ts";
 import { type Reason, reasonRow } from "../../../common/wire/errors.ts";
-import type { CheckedClaim } from "../../claim.ts";
-import type { Host } from "../../host.ts";
-import type { Forward } from "../request.ts";
+import type { CheckedClaim } from "../../request/claim.ts";
+import type { Host } from "../../host/host.ts";
+import type { Forward } from "../../request/context.ts";
 
 /** Half of a client's default attempt, so that the client hears why it got no answer. */
 const LOOKUP_MS = 500;

@@ -19,8 +19,8 @@ import {
   isSameCaller,
   otherBody,
   otherCaller,
-} from "../../operation.ts";
-import { Rejection, type RequestContext, type Some } from "../request.ts";
+} from "../../request/operation.ts";
+import { Rejection, type RequestContext, type Some } from "../../request/context.ts";
 import { WRITERS } from "../writer.ts";
 
 /** The first 18 bytes of the digest. Every release must derive the same id. */

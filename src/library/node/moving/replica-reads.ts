@@ -14,11 +14,11 @@ import { STILL_RUNNING } from "../../client/routing/attempts/attempt.ts";
 import type { ReplicaReadCounts } from "../../fence/load/replica-read-counts.ts";
 import type { Mover, UsedKey } from "../../replication/mover.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
-import type { CheckedClaim } from "../../claim.ts";
+import type { CheckedClaim } from "../../request/claim.ts";
 import { contextOf, notReady } from "../admitter.ts";
 import type { RunningRequest } from "../life/running-requests.ts";
 import type { Operations } from "../operations.ts";
-import { Rejection, type RequestContext } from "../request.ts";
+import { Rejection, type RequestContext } from "../../request/context.ts";
 import type { SecretCheck } from "../../fence/load/secret-keys.ts";
 
 /** A repeat can cross a slow read's response, so the read counts as running for so much longer. */

@@ -4,9 +4,9 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { RunningHandler } from "../../running-handler.ts";
+import { RunningHandler } from "../../request/running-handler.ts";
 import type { KeysRead } from "../../replication/mover.ts";
-import type { RequestContext } from "../request.ts";
+import type { RequestContext } from "../../request/context.ts";
 
 /** A handler that reads more keys waits for its whole range. */
 const KEYS_MAX = 1_000;

@@ -4,7 +4,7 @@
 
 import { identityText } from "../../../common/tls/identity.ts";
 import type { TlsFiles } from "../../../common/tls/tls-files.ts";
-import { withoutScheme } from "../../http/address.ts";
+import { withoutScheme } from "../../request/address.ts";
 import type { JoinOptions } from "../join-options.ts";
 import { missingKeyUsage } from "../../../common/tls/chain.ts";
 

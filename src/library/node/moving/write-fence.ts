@@ -17,7 +17,7 @@ import type { ReplicatedRange } from "../../replication/owner/replicated-range.t
 import type { KeyRange } from "../../replication/range-mover.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RangeLife } from "../life/range-life.ts";
-import { Rejection } from "../request.ts";
+import { Rejection } from "../../request/context.ts";
 import type { Writer } from "../writer.ts";
 
 /** By store: the fence of the node that has last joined with it as its mover. */

@@ -14,7 +14,7 @@ import type { Span } from "../../../common/base/span.ts";
 import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { FenceToken } from "../../fence/guard/admission.ts";
 import type { OwnedRange } from "../../fence/participant.ts";
-import { overwrite } from "../request.ts";
+import { overwrite } from "../../request/context.ts";
 import { preparedOf } from "./prepared.ts";
 
 type RangeFacts = Omit<OwnedRange, "signal" | "fenceToken" | "prepared">;

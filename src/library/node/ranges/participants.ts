@@ -11,7 +11,7 @@ import type {
   RangeParticipant,
   Reshaped,
 } from "../../fence/participant.ts";
-import { toError } from "../../errors.ts";
+import { toError } from "../../request/errors.ts";
 import { FinalFlushError } from "./failed-flushes.ts";
 import { discardPrepared } from "./prepared.ts";
 

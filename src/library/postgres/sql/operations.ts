@@ -7,7 +7,7 @@
  * With a scope, all routes count as one, except for the application's (decision 0068).
  */
 
-import { AGE_MARGIN_MS, digestOf } from "../../operation.ts";
+import { AGE_MARGIN_MS, digestOf } from "../../request/operation.ts";
 
 /**
  * The route of every id that the application passes. Without one, a caller who sent the same id to

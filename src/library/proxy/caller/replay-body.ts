@@ -6,7 +6,7 @@
 
 import type { Readable } from "node:stream";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import type { BodySink } from "../../http/client/types.ts";
+import type { BodySink } from "../../http-client/types.ts";
 
 export const REPLAY_TOTAL_BYTES_MAX: number = 128 * 1024 * 1024;
 /** What a kept chunk costs beside its bytes. A caller may send one byte at a time. */

@@ -9,9 +9,9 @@ import type { Timers } from "../../client/ports.ts";
 import { isBoundToBody, isReadMethod } from "../../http/answer.ts";
 import { STREAM_HEADER } from "../../http/response.ts";
 import type { RunningRequest } from "../../node/life/running-requests.ts";
-import type { RequestContext } from "../../node/request.ts";
-import { digestOf, digestOfParts } from "../../operation.ts";
-import { RunningHandler } from "../../running-handler.ts";
+import type { RequestContext } from "../../request/context.ts";
+import { digestOf, digestOfParts } from "../../request/operation.ts";
+import { RunningHandler } from "../../request/running-handler.ts";
 import type { Call } from "../caller/call.ts";
 import { contextHeaders, OUR_HEADER, pairsOf } from "../headers.ts";
 

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { localRefusal } from "../../client/errors.ts";
 import type { Timers } from "../../client/ports.ts";
-import type { RunningHandler } from "../../running-handler.ts";
+import type { RunningHandler } from "../../request/running-handler.ts";
 import type { Call } from "../caller/call.ts";
 import { isEventStream } from "../../http/response.ts";
 import { isNotApplied, OUTCOME_HEADER, pairsOf } from "../headers.ts";

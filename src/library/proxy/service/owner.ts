@@ -5,14 +5,14 @@
 
 import { failed, type Result } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
-import { type CheckedClaim, keyToHeader } from "../../claim.ts";
+import { type CheckedClaim, keyToHeader } from "../../request/claim.ts";
 import { localRefusal } from "../../client/errors.ts";
 import { isReadMethod } from "../../http/answer.ts";
 import { isDenial } from "../../http/caller.ts";
 import type { Operations, ProxiedOperation } from "../../node/operations.ts";
 import { noReceipt, vouchForRepeats } from "../../node/repeats.ts";
 import type { RequestPath } from "../../node/request-path.ts";
-import { digestOf, routeOf } from "../../operation.ts";
+import { digestOf, routeOf } from "../../request/operation.ts";
 import type { Call } from "../caller/call.ts";
 import type { Service } from "./service.ts";
 import { proxiedSecretCheck } from "../../http/key-origin.ts";

@@ -8,8 +8,8 @@
 
 import type { MonotonicMs } from "../../../common/base/brands.ts";
 import { TokenBucket } from "../../../common/base/time/token-bucket.ts";
-import { connectTcp, Pool } from "../../http/client/pool.ts";
-import type { Dial } from "../../http/client/types.ts";
+import { connectTcp, Pool } from "../../http-client/pool.ts";
+import type { Dial } from "../../http-client/types.ts";
 
 const IGNORED_MS = 20;
 /** A host name does not count, because resolving it and trying its addresses may take any time. */

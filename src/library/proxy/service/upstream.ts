@@ -3,8 +3,8 @@
  */
 
 import type { Link } from "../../../common/base/collections/linked-list.ts";
-import { isAddress } from "../../claim.ts";
-import { endpointOf } from "../../http/client/endpoint.ts";
+import { isAddress } from "../../request/claim.ts";
+import { endpointOf } from "../../http-client/endpoint.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
 import type { Call } from "../caller/call.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";

@@ -7,8 +7,8 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { defer } from "../../client/grpc/event-loop.ts";
-import { Pool } from "../../http/client/pool.ts";
-import type { Dial, Endpoint } from "../../http/client/types.ts";
+import { Pool } from "../../http-client/pool.ts";
+import type { Dial, Endpoint } from "../../http-client/types.ts";
 
 export const APP_ENDPOINT: Endpoint = { name: "", origin: "", host: "", port: 0, headers: {} };
 

@@ -12,7 +12,7 @@ import {
   type StorageNode,
 } from "../../../../src/index.ts";
 import { refusal } from "../../../../src/library/client/index.ts";
-import { StorageNode as NodeClass } from "../../../../src/library/node/storage-node.ts";
+import { StorageNode as NodeClass } from "../../../../src/library/join/storage-node.ts";
 import { OWN_SERVICE, upstreamSender } from "../../../../src/library/proxy/service/upstream.ts";
 import { open } from "../../../level/stores.ts";
 import { waitForDisks } from "../../../level/world.ts";

@@ -18,7 +18,7 @@ import {
   type WorkContext,
 } from "../../../../src/index.ts";
 import { sleep as pause } from "../../../../src/library/client/wait.ts";
-import { StorageNode } from "../../../../src/library/node/storage-node.ts";
+import { StorageNode } from "../../../../src/library/join/storage-node.ts";
 import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
 import { MemoryStore } from "../../../../src/testing/replication/memory-store.ts";
 import { MemoryTransfers } from "../../../../src/testing/replication/memory-transfers.ts";
