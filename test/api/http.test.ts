@@ -3,7 +3,8 @@ import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
 import { httpForwarder } from "../../src/library/http/forward.ts";
-import { receiptToResponse, toStorable } from "../../src/library/http/response.ts";
+import { receiptToResponse } from "../../src/library/http/response.ts";
+import { toStorable } from "../../src/library/request/results.ts";
 import {
   type HttpHandler,
   type HttpOptions,

@@ -11,14 +11,13 @@ import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import { ensureKeyspace } from "./ensure-keyspace.ts";
 import { toError } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
-import type { KeyspaceOptions } from "./keyspace-terms.ts";
+import { type KeyspaceOptions, warnOfKeyspaceOptions } from "./keyspace-terms.ts";
 import type { JoinOptions } from "../node/join-options.ts";
 import type { StorageNode } from "../join/storage-node.ts";
 import {
   JOIN_OPTIONS,
   warnOfDeduplication,
   warnOfJoinOptions,
-  warnOfKeyspaceOptions,
   warnOfShardingOptions,
   warnOfWorkOptions,
   WORK_OPTIONS,

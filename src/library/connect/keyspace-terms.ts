@@ -13,7 +13,13 @@ import {
   type SettingName,
 } from "../../common/base/keyspace-settings.ts";
 import { REPAIR_AFTER_MS_DEFAULT } from "../../common/base/time/lease-timing.ts";
-import { warnOfIgnored } from "../../common/base/text/unknown-options.ts";
+import {
+  type OptionCheck,
+  optionCheck,
+  warnOfIgnored,
+} from "../../common/base/text/unknown-options.ts";
+import type { WaitOptions } from "../client/until-available.ts";
+import { WAIT } from "../join/option-names.ts";
 import { CoordinationError } from "../client/errors.ts";
 import type { HashFunction } from "../../common/keys/position.ts";
 import type {
@@ -63,6 +69,21 @@ export interface KeyspaceOptions extends OptionalSettings {
    */
   readonly repairAfterMs?: number | undefined;
 }
+
+export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & WaitOptions>(
+  "ensureKeyspace",
+  {
+    kind: true,
+    hashFunction: true,
+    data: true,
+    mode: true,
+    partitions: true,
+    splitAt: true,
+    leaseMs: true,
+    ...mapSettings(() => true as const),
+    ...WAIT,
+  },
+);
 
 /** A difference in one of these is an error, or concerns the ranges. */
 type CheckedElsewhere = "kind" | "hashFunction" | "data" | "mode" | "partitions" | "splitAt";

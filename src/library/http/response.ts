@@ -5,6 +5,7 @@
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
 import type { Delivery, Streaming } from "../node/delivery/delivery.ts";
+import { hasTag, type HeaderValue, toRecord } from "../request/results.ts";
 import { isDecoded, isKnownByHeaders } from "./decode.ts";
 import { BodyReader } from "./streams/body-reader.ts";
 import { OutgoingBody } from "./streams/outgoing-body.ts";
@@ -21,13 +22,6 @@ export const FRAMING_HEADERS: ReadonlySet<string> = new Set([
 ]);
 export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 export const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
-const TAGS = {
-  Headers: "[object Headers]",
-  Object: "[object Object]",
-  Response: "[object Response]",
-};
-
-type HeaderValue = string | number | string[];
 
 /** An HTTP handler's response, as a plain object. */
 export interface HttpAnswer {
@@ -96,18 +90,6 @@ export function receiptToResponse(result: unknown): HttpResponse {
   return toResponse(toAnswer(result) ?? {});
 }
 
-/** A result in a form that survives serialization, which would empty a Headers or a Response. */
-export function toStorable(result: unknown): unknown {
-  if (hasTag(result, "Response")) {
-    throw new TypeError("a receipt cannot hold a Response; give it { status, headers, body }");
-  }
-  if (hasTag(result, "Headers")) return { headers: toRecord(result) };
-  const answer = Object(result) as HttpAnswer;
-  return hasTag(answer.headers, "Headers")
-    ? { ...answer, headers: toRecord(answer.headers) }
-    : result;
-}
-
 /** Copies the body, which may be replayed later. */
 export function toResponse(answer: HttpAnswer, method?: string): HttpResponse {
   const { status = 200, headers: own = null, body = null } = answer;
@@ -142,18 +124,6 @@ function toAnswer(result: unknown): HttpAnswer | undefined {
   if (typeof result !== "object" || !hasTag(result, "Object") || "pipe" in result) return undefined;
   const hasPart = "status" in result || "headers" in result || "body" in result;
   return hasPart || Object.keys(result).length === 0 ? (result as HttpAnswer) : undefined;
-}
-
-function toRecord(headers: unknown): Record<string, HeaderValue> {
-  if (hasTag(headers, "Object")) return headers as Record<string, HeaderValue>;
-  if (!hasTag(headers, "Headers")) {
-    throw new TypeError("the handler's headers are not an object or a Headers; convert them first");
-  }
-  const cookies = (headers as Headers).getSetCookie();
-  return {
-    ...Object.fromEntries(headers as Headers),
-    ...(cookies.length > 0 && { "set-cookie": cookies }),
-  };
 }
 
 function toStream(
@@ -203,8 +173,4 @@ function headersOf(response: Response, body: Buffer | null): Headers {
 
 export function isEventStream(contentType: unknown): boolean {
   return /^text\/event-stream\b/i.test(String(contentType));
-}
-
-function hasTag(value: unknown, tag: keyof typeof TAGS): boolean {
-  return Object.prototype.toString.call(value) === TAGS[tag];
 }

@@ -1,17 +1,14 @@
 /**
- * The options that the methods of a connection and of a node know. Any other gets a warning.
+ * The options that `join`, `work` and the methods of a node know. Any other gets a warning.
  * The type checker keeps the lists complete.
  */
 
-import { mapSettings } from "../../common/base/keyspace-settings.ts";
 import {
   type OptionCheck,
   optionCheck,
   type OptionNames,
 } from "../../common/base/text/unknown-options.ts";
-import type { WaitOptions } from "../client/until-available.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
-import type { KeyspaceOptions } from "../connect/keyspace-terms.ts";
 import type { HttpOptions } from "../http/answer.ts";
 import type { GrpcOptions } from "./grpc-handler.ts";
 import type { JoinOptions } from "../node/join-options.ts";
@@ -20,7 +17,7 @@ import type { RunOptions } from "../request/context.ts";
 import type { ProxyOptions, ShardingOptions } from "../proxy/options.ts";
 import type { WorkOptions } from "./work-options.ts";
 
-const WAIT = { wait: true, onWait: true, signal: true } as const;
+export const WAIT = { wait: true, onWait: true, signal: true } as const;
 export const WORK_OPTIONS: OptionNames<WorkOptions> = {
   ...WAIT,
   id: true,
@@ -53,21 +50,6 @@ const SHARDING = {
   repeatable: true,
   privatePath: true,
 } as const;
-
-export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & WaitOptions>(
-  "ensureKeyspace",
-  {
-    kind: true,
-    hashFunction: true,
-    data: true,
-    mode: true,
-    partitions: true,
-    splitAt: true,
-    leaseMs: true,
-    ...mapSettings(() => true as const),
-    ...WAIT,
-  },
-);
 
 export const JOIN_OPTIONS: OptionNames<JoinOptions> = {
   ...WORK_OPTIONS,

@@ -12,7 +12,7 @@ const SECTIONS: readonly (readonly [string, RegExp])[] = [
   ["Connecting", /library\/(connect|observe)|tls-files|rpcs\/keyspaces/],
   [
     "Storage nodes",
-    /library\/(node\/(?!moving)|join\/(?!work)|request\/context|http\/(answer|response))|fence\/guard/,
+    /library\/(node\/(?!moving)|join\/(?!work)|http\/(answer|response))|\/guard\/|\/context/,
   ],
   ["Routing", /library\/(routes|request\/claim|http)|routing\/types/],
   ["Workers", /library\/(join\/)?work/],

@@ -12,7 +12,7 @@ import { DefaultDeserializer, serialize } from "node:v8";
 import type { Refusal } from "../../../common/wire/api.ts";
 import type { Mover } from "../../replication/mover.ts";
 import { namespaceOf, type Receipt } from "../../replication/range-mover.ts";
-import { toStorable } from "../../http/response.ts";
+import { toStorable } from "../../request/results.ts";
 import {
   AGE_MARGIN_MS,
   isSameBody,
