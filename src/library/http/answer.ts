@@ -14,7 +14,7 @@ import { headersToClaim } from "../request/claim.ts";
 import { checkLimits } from "../request/errors.ts";
 import { isIdempotentMethod } from "../node/repeats.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../request/context.ts";
-import { type RequestPath, STRAY_WRITE } from "../node/request-path.ts";
+import { type RequestPath, type Start, STRAY_WRITE } from "../node/request-path.ts";
 import { digestOf, isChosenId, isComparable, routeOf } from "../request/operation.ts";
 import { collectBody } from "./body.ts";
 import { callerOf, isDenial, type Sender } from "./caller.ts";
@@ -122,8 +122,9 @@ export function httpResponder<Request extends ServedRequest>(
     const passOn: Forward<HttpResponse> = (to) =>
       forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body, sender.value);
     return await path.run(
-      claim.value,
-      async (context, delivery) => {
+      [claim.value],
+      async (contexts, delivery) => {
+        const context = contexts[0];
         if (scan) Object.assign(context, scanFacts(context, scan, path.isHashed(context.keyspace)));
         const result = await handler(Object.assign(context, { body }), request);
         const onBytes = (count: number): void =>
@@ -154,13 +155,16 @@ export function httpResponder<Request extends ServedRequest>(
       },
     );
   };
-  return async (request, stream) => {
+  const onThrown = (error: unknown): HttpResponse => responseOf(path.failure(error));
+  return (request, stream) => {
     const patience = patienceOf(request);
-    const result = await path.serve({ headers: request.headers }, patience, (arrivedAtMs) =>
-      serve(request, stream, patience, arrivedAtMs),
-    );
-    return result.ok ? result.value : refusalToResponse(result.error);
+    const start: Start<HttpResponse> = (atMs) => serve(request, stream, patience, atMs);
+    return path.enter({ headers: request.headers }, patience, start).then(responseOf, onThrown);
   };
+}
+
+function responseOf(result: Result<HttpResponse, Refusal>): HttpResponse {
+  return result.ok ? result.value : refusalToResponse(result.error);
 }
 
 function oncePerMessage(warn: HttpNode["warn"]): HttpNode["warn"] {

@@ -10,6 +10,8 @@ import type {
   ServerUnaryCall,
 } from "@grpc/grpc-js";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
+import type { Result } from "../../common/base/result.ts";
+import type { Refusal } from "../../common/wire/api.ts";
 import { patienceOf } from "../fence/grpc/unary.ts";
 import { refusalToStatus } from "../../common/wire/status-details.ts";
 import { type CallerProofs, OWN_REQUEST, PROOF_HEADER } from "../request/caller-proof.ts";
@@ -43,7 +45,7 @@ export function grpcHandler<Request, Answer>(
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
     const headers = call.metadata.getMap();
-    const served = path.serve({ headers }, patienceOf(call), async (arrivedAtMs) => {
+    const served = path.enter({ headers }, patienceOf(call), async (arrivedAtMs) => {
       const claim = headersToClaim(headers);
       if (!claim.ok) return claim;
       const sender = await proofs.check(claim.value, headers[PROOF_HEADER], [OWN_REQUEST]);
@@ -68,12 +70,13 @@ export function grpcHandler<Request, Answer>(
         arrivedAtMs,
         ...patienceOf(call),
       };
-      return path.run(claim.value, (context) => handler(context, call), options);
+      return path.run([claim.value], (contexts) => handler(contexts[0], call), options);
     });
-    void served.then((result) => {
+    const answer = (result: Result<Answer, Refusal>): void => {
       if (result.ok) reply(null, result.value);
       else reply(refusalToStatus(result.error));
-    });
+    };
+    void served.then(answer, (error: unknown) => answer(path.failure(error)));
   };
 }
 

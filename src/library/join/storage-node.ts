@@ -273,11 +273,11 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     warnOfRunOptions(options, this.#parts.host.log);
     const known = runOptionsOf(options, options.forward);
     return asNestedRun([request], known, ([given = request], parent) =>
-      this.#path.enter({ claim: given }, known, async (arrivedAtMs) => {
+      this.#path.enter({ claim: given }, known, (arrivedAtMs) => {
         const claim = checkClaim(given);
-        if (!claim.ok) return claim;
+        if (!claim.ok) return Promise.resolve(claim);
         const terms = { arrivedAtMs, parent, ...known };
-        return this.#path.run(claim.value, (one) => handler(one), terms);
+        return this.#path.run([claim.value], (all) => handler(all[0]), terms);
       }),
     );
   }
@@ -298,8 +298,8 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
       this.#path.enter({ claim: nested[0] }, options, async (arrivedAtMs) => {
         const claims = checkClaims(nested);
         if (!claims.ok) return claims;
-        const terms = { arrivedAtMs, parent, ...options };
-        return this.#path.runAll(claims.value, (all) => handler(all), terms);
+        const terms = { arrivedAtMs, parent, needsOwner: true, ...options };
+        return this.#path.run(claims.value, (all) => handler(all), terms);
       }),
     );
   }

@@ -1,5 +1,5 @@
 /**
- * The path of every request through a storage node, whatever its transport:
+ * The path of every request through a storage node. `enter` is step 1, and `run` is the others:
  *
  *   1. take a place in the node's queue (node-queue.ts);
  *   2. admit it: this node holds the key's range, under the epoch that the client used;
@@ -12,6 +12,7 @@
  */
 
 import { failed, ok, type Result } from "../../common/base/result.ts";
+import type { Client } from "../client/client.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
@@ -19,13 +20,17 @@ import { isHashed } from "../../common/keys/position.ts";
 import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { type CheckedClaim, foreignClaim } from "../request/claim.ts";
+import {
+  type CheckedClaim,
+  foreignClaim,
+  keyToHeader,
+  operationIdToText,
+} from "../request/claim.ts";
 import { toError } from "../request/errors.ts";
 import type { Arrival, NodeObserver } from "./node-observer.ts";
 import { isSameBody, isSameCaller, otherBody, otherCaller } from "../request/operation.ts";
 import { RunningHandler } from "../request/running-handler.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
-import { keyOf, operationOf } from "./arrival-names.ts";
 import { type Delivery, OwnerDelivery, replicaDelivery, takeStream } from "./delivery/delivery.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
 import { refuseParted, refusePartedRepeat, runWithReceipt } from "./moving/receipts.ts";
@@ -48,6 +53,7 @@ const STREAM_GONE = localRefusal(
   "UNCERTAIN",
   "the response's stream was cut, or went to another attempt; repeat the operation",
 );
+const UNCONFIRMED_MESSAGE = "the range's replicas have not confirmed the operation; repeat it";
 /** The `cause` of the error for a change that left its request's ranges. */
 export const STRAY_WRITE = "stray";
 
@@ -60,6 +66,8 @@ export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Orig
   readonly bodyDigest?: string | undefined;
   /** The handler that has started this request with `node.run` or `node.runAll`. */
   readonly parent?: RunningHandler | undefined;
+  /** For `node.runAll`, which no replica answers. */
+  readonly needsOwner?: boolean | undefined;
   /** Whether a result turns the caller's credentials down. */
   readonly isDenial?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
@@ -79,8 +87,8 @@ export interface RequestPathParts extends AdmitterParts {
   readonly warn: (error: unknown) => void;
 }
 
-/** A transport's part of a request: it reads the claim, and calls `run`, `runAll` or `stream`. */
-type Start<T> = (arrivedAtMs: number) => Promise<Result<T, Refusal>>;
+/** A transport's part of a request: it reads the claim, and calls `run` or `stream`. */
+export type Start<T> = (arrivedAtMs: number) => Promise<Result<T, Refusal>>;
 
 export class RequestPath {
   readonly #parts: RequestPathParts;
@@ -93,12 +101,6 @@ export class RequestPath {
     this.#admitter = new Admitter(parts);
     this.#replicaReads =
       moving && new ReplicaReads(moving.mover, operations, host, measures?.replicaReads);
-  }
-
-  /** undefined: the node does not know the keyspace. */
-  isHashed(keyspace: string): boolean | undefined {
-    const record = this.#parts.keyspaces.get(keyspace);
-    return record && isHashed(record.hashFunction);
   }
 
   /** Starts a request in its turn, or rejects it with OVERLOADED. */
@@ -114,79 +116,77 @@ export class RequestPath {
     );
   }
 
-  /** See {@link NodeQueue.exemptLongPoll}. */
-  exemptLongPoll(arrival: Arrival): (() => void) | undefined {
-    return this.#parts.queue.exemptLongPoll(keyOf(arrival));
-  }
-
-  /** As `enter`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
-  serve<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
-    return this.enter(arrival, patience, start).catch((error: unknown) => {
-      this.#parts.warn(error);
-      return failed(localRefusal("INTERNAL", "the handler failed; see the storage node's log"));
-    });
-  }
-
-  /** Rethrows what `handler` throws, unless that is a Rejection or the lease was lost. */
-  run<T>(
-    claim: CheckedClaim,
-    handler: (context: RequestContext, delivery: Delivery) => T | Promise<T>,
-    options: HandlerOptions<T>,
-  ): Promise<Result<T, Refusal>> {
-    const { host, moving, seat } = this.#parts;
-    // A replica has no lease to check before each piece, so only the owner streams.
-    const mayBeStale = options.readOnly === true && options.wantsStream !== true;
-    const reads = claim.maxStalenessMs && mayBeStale && this.#replicaReads;
-    if (reads && foreignClaim(claim, host.client) === undefined) {
-      const { arrivedAtMs, isAbandoned, isSecret, scope, timeoutMs = Infinity } = options;
-      const key = this.#admitter.keyOf(claim, options);
-      const reading = { key, scope, isSecret };
-      if (!seat.isHeld(key.keyspace, key.position)) {
-        const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
-        const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
-        return reads.asReplica(claim, reading, (context) => handler(context, delivery));
-      }
-      if (moving?.mover.sharesReads(key) === true) {
-        return reads.asOwner(claim, reading, {
-          admit: () => this.#admitter.admit([claim], { ...options, isCounted: true }),
-          run: (request, watched) => {
-            const read: Handler<T> = ([context], delivery) =>
-              watched(() => handler(context, delivery));
-            return this.#runOnce(request, read, options, claim);
-          },
-        });
-      }
-    }
-    return this.runAll([claim], (contexts, delivery) => handler(contexts[0], delivery), options);
-  }
-
-  /** One operation on several keys: all of them are admitted, or none. */
-  async runAll<T>(
+  /**
+   * One operation on one or more keys: all of them are admitted, or none. Rethrows what `handler`
+   * throws, unless that is a Rejection or the lease was lost. `given` is admitted already.
+   */
+  async run<T>(
     claims: Some<CheckedClaim>,
     handler: Handler<T>,
     options: HandlerOptions<T>,
+    given?: RunningRequest,
   ): Promise<Result<T, Refusal>> {
-    const { host, moving, queue } = this.#parts;
-    for (const one of claims) {
-      const refusal = foreignClaim(one, host.client);
-      if (refusal !== undefined) return failed(refusal);
-    }
+    const { host, moving, operations, queue } = this.#parts;
+    const { isAbandoned, readOnly, serial, timeoutMs = Infinity } = options;
     const claim = claims[0];
+    const foreign = given ? undefined : foreignAmong(claims, host.client);
+    if (foreign !== undefined) return failed(foreign);
+    const staleRead = given ? undefined : this.#readStale(claim, handler, options);
+    if (staleRead !== undefined) return await staleRead;
+
+    // 2. Admit it.
     const admit = (): Result<RunningRequest, Refusal> => this.#admitter.admit(claims, options);
-    let admitted = admit();
+    let admitted = given ? ok(given) : admit();
     const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
     if (!admitted.ok) admitted = await queue.waitForRange(admitted, admit, options);
-    if (!admitted.ok) {
-      if (moving === undefined || options.forward === undefined) return admitted;
-      // Its client may have the result already, and may have written the key again since.
-      if (isRepeat) return admitted;
-      const key = this.#admitter.keyOf(claim, options);
-      const aged = { ...claim, operationAgeMs: this.#admitter.ageOf(claim, options) };
-      return moving.ranges.forward(aged, key, admitted.error, options.forward);
+    // A repeat's client may have the result already, and may have written the key again since.
+    if (!admitted.ok) return isRepeat ? admitted : this.#forward(claim, admitted.error, options);
+    const request = admitted.value;
+
+    // 3. Run the handler, or wait for the run that an earlier attempt has started.
+    const known = operations.find(request);
+    const objection = this.#objection(request, known, options, claim);
+    if (objection !== undefined) {
+      request.finish();
+      return this.#refuse(objection, claim, options);
     }
-    const result = await this.#runOnce(admitted.value, handler, options, claim);
-    if (result.ok || claim.operationAgeMs || this.#mayRepeat(claim, options)) return result;
-    return vouchForRepeats(result);
+    if (claim.callChain) known?.handler?.noteRepeat(claim.callChain);
+    const operation = known ?? this.#start(request, handler, options, claim);
+    const caller = { untilMs: request.startMs + timeoutMs, isAbandoned };
+    const hasId = claim.operationId !== undefined;
+    operation.wantedAtMs = request.startMs;
+    let isUnheard = false;
+    try {
+      const { forOutcome, name } = operation;
+      if (operation.outcome === undefined && serial === true) {
+        const late = await queue.waitForSerialResult(forOutcome, caller, name);
+        if (late !== undefined) return failed(late);
+      } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, caller);
+      const { keysRead, outcome } = operation;
+      if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
+
+      // 4. Wait for the copies.
+      if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
+      const ranges = request.contexts.map(({ fenceToken }) => fenceToken);
+      if (moving && !(await moving.mover.replicate(ranges, readOnly !== true, keysRead)))
+        return failed(localRefusal("UNCERTAIN", UNCONFIRMED_MESSAGE));
+
+      // 5. Check the lease, and release the result.
+      const result = this.#release<T>(request, operation, outcome);
+      if (!result.ok) return this.#refuse(result.error, claim, options);
+      if (!takeStream(operation, caller, host.clock)) return failed(STREAM_GONE);
+      if (options.isDenial?.(result.value) === true) operation.isDenied = true;
+      isUnheard = hasId && mayMissAnswer(caller, host.clock.nowMs());
+      operation.isDelivered ||= !isUnheard;
+      if (operation.isDelivered && operation.forDelivery) resumeAll(operation.forDelivery);
+      return result;
+    } finally {
+      // The first attempt stands for the handler, even if it was answered before that has ended.
+      if (known === undefined && operation.outcome === undefined) {
+        operation.onEnd = () =>
+          this.#finish(request, operation, hasId && operation.outcome?.ok === true);
+      } else this.#finish(request, operation, isUnheard);
+    }
   }
 
   /**
@@ -216,6 +216,89 @@ export class RequestPath {
       admitted.value.finish();
       throw error;
     }
+  }
+
+  /** For servers: what a handler has thrown becomes a warning here, and INTERNAL for the client. */
+  failure(error: unknown): Result<never, Refusal> {
+    this.#parts.warn(error);
+    return failed(localRefusal("INTERNAL", "the handler failed; see the storage node's log"));
+  }
+
+  /** undefined: the node does not know the keyspace. */
+  isHashed(keyspace: string): boolean | undefined {
+    const record = this.#parts.keyspaces.get(keyspace);
+    return record && isHashed(record.hashFunction);
+  }
+
+  /** See {@link NodeQueue.exemptLongPoll}. */
+  exemptLongPoll(arrival: Arrival): (() => void) | undefined {
+    return this.#parts.queue.exemptLongPoll(keyOf(arrival));
+  }
+
+  /** A read that any recent copy may answer (replica-reads.ts). undefined: this is none. */
+  #readStale<T>(
+    claim: CheckedClaim,
+    handler: Handler<T>,
+    options: HandlerOptions<T>,
+  ): Promise<Result<T, Refusal>> | undefined {
+    const { host, moving, seat } = this.#parts;
+    const { needsOwner, readOnly, wantsStream } = options;
+    // A replica has no lease to check before each piece, so only the owner streams.
+    const mayBeStale = readOnly === true && wantsStream !== true && needsOwner !== true;
+    const reads = claim.maxStalenessMs && mayBeStale && this.#replicaReads;
+    if (!reads) return undefined;
+    const { arrivedAtMs, isAbandoned, isSecret, scope, timeoutMs = Infinity } = options;
+    const key = this.#admitter.keyOf(claim, options);
+    const reading = { key, scope, isSecret };
+    if (!seat.isHeld(key.keyspace, key.position)) {
+      const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
+      const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
+      return reads.asReplica(claim, reading, (context) => handler([context], delivery));
+    }
+    if (moving?.mover.sharesReads(key) !== true) return undefined;
+    return reads.asOwner(claim, reading, {
+      admit: () => this.#admitter.admit([claim], { ...options, isCounted: true }),
+      run: (request, watched) => {
+        const read: Handler<T> = (contexts, delivery) => watched(() => handler(contexts, delivery));
+        return this.run([claim], read, options, request);
+      },
+    });
+  }
+
+  /** Passes the request on if its range has just moved, and otherwise returns the refusal. */
+  #forward<T>(
+    claim: CheckedClaim,
+    refusal: Refusal,
+    options: HandlerOptions<T>,
+  ): Result<T, Refusal> | Promise<Result<T, Refusal>> {
+    const { moving } = this.#parts;
+    if (moving === undefined || options.forward === undefined) return failed(refusal);
+    const key = this.#admitter.keyOf(claim, options);
+    const aged = { ...claim, operationAgeMs: this.#admitter.ageOf(claim, options) };
+    return moving.ranges.forward(aged, key, refusal, options.forward);
+  }
+
+  #start<T>(
+    request: RunningRequest,
+    handler: Handler<T>,
+    options: HandlerOptions<T>,
+    { callChain = "", operationId }: CheckedClaim,
+  ): HandlerOperation {
+    const { host, operations } = this.#parts;
+    const { bodyDigest, parent, readOnly } = options;
+    const { contexts } = request;
+    const keeping = operationId === undefined ? "none" : readOnly === true ? "slow" : "all";
+    const work = (started: HandlerOperation): Promise<T> => {
+      const delivery = new OwnerDelivery(this.#parts, request, started, options);
+      const isWanted = (): boolean => started.isAwaited(host.clock.nowMs());
+      const setting = { timers: host.timers, chain: callChain, parent, isWanted };
+      request.handler = started.handler = new RunningHandler(contexts, setting);
+      started.bodyDigest = bodyDigest;
+      if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
+      const run = (): T | Promise<T> => handler(contexts, delivery);
+      return this.#work(request, run, options, keeping, request.handler);
+    };
+    return operations.start(request, work, keeping);
   }
 
   async #work<T>(
@@ -248,59 +331,6 @@ export class RequestPath {
     throw new Rejection("UNCERTAIN", "the range left this node during the operation; repeat it");
   }
 
-  async #runOnce<T>(
-    request: RunningRequest,
-    handler: Handler<T>,
-    options: HandlerOptions<T>,
-    claim: CheckedClaim,
-  ): Promise<Result<T, Refusal>> {
-    const { host, operations } = this.#parts;
-    const { bodyDigest, isAbandoned, parent, readOnly, timeoutMs = Infinity } = options;
-    const { contexts } = request;
-    const hasId = claim.operationId !== undefined;
-    const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
-    const work = (started: HandlerOperation): Promise<T> => {
-      const delivery = new OwnerDelivery(this.#parts, request, started, options);
-      const isWanted = (): boolean => started.isAwaited(host.clock.nowMs());
-      const setting = { timers: host.timers, chain: claim.callChain ?? "", parent, isWanted };
-      request.handler = started.handler = new RunningHandler(contexts, setting);
-      started.bodyDigest = bodyDigest;
-      if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
-      const run = (): T | Promise<T> => handler(contexts, delivery);
-      return this.#work(request, run, options, keeping, request.handler);
-    };
-    const known = operations.find(request);
-    const refusal = this.#objection(request, known, options, claim);
-    if (refusal !== undefined) {
-      request.finish();
-      return failed(refusal);
-    }
-    if (claim.callChain) known?.handler?.noteRepeat(claim.callChain);
-    const operation = known ?? operations.start(request, work, keeping);
-    const untilMs = request.startMs + timeoutMs;
-    const caller = { untilMs, isAbandoned };
-    operation.wantedAtMs = request.startMs;
-    let isUnheard = false;
-    try {
-      const result = await this.#resultOf<T>(operation, request, caller, options);
-      if (result.ok && !takeStream(operation, caller, host.clock)) return failed(STREAM_GONE);
-      if (result.ok && options.isDenial?.(result.value) === true) operation.isDenied = true;
-      isUnheard =
-        result.ok &&
-        hasId &&
-        (host.clock.nowMs() > untilMs - TRANSIT_MS || isAbandoned?.() === true);
-      operation.isDelivered ||= result.ok && !isUnheard;
-      if (operation.isDelivered && operation.forDelivery) resumeAll(operation.forDelivery);
-      return result;
-    } finally {
-      // The first attempt stands for the handler, even if it was answered before that has ended.
-      if (known === undefined && operation.outcome === undefined) {
-        operation.onEnd = () =>
-          this.#finish(request, operation, hasId && operation.outcome?.ok === true);
-      } else this.#finish(request, operation, isUnheard);
-    }
-  }
-
   #objection(
     request: RunningRequest,
     known: HandlerOperation | undefined,
@@ -331,6 +361,43 @@ export class RequestPath {
     return hasReceipts && keyspaces.get(keyspace)?.dataKind === "local";
   }
 
+  #refuse(
+    refusal: Refusal,
+    claim: CheckedClaim,
+    options: Pick<RunOptions, "readOnly" | "repeatable">,
+  ): Result<never, Refusal> {
+    const mayRunAgain = claim.operationAgeMs || this.#mayRepeat(claim, options);
+    return mayRunAgain ? failed(refusal) : vouchForRepeats(failed(refusal));
+  }
+
+  /** The handler's outcome, if the lease has held without a break. */
+  #release<T>(
+    { admission, epoch }: RunningRequest,
+    operation: HandlerOperation,
+    outcome: NonNullable<HandlerOperation["outcome"]>,
+  ): Result<T, Refusal> {
+    const { warn } = this.#parts;
+    const held = admission.assertStillHeld();
+    if (!held.ok || !(operation.isConfirmed || operation.epoch === epoch)) {
+      if (!outcome.ok && !(outcome.error.error instanceof Rejection)) warn(outcome.error.error);
+      if (!held.ok) return held;
+      const message = "an attempt under an earlier epoch was still running; repeat the operation";
+      return failed(localRefusal("UNCERTAIN", message));
+    }
+    operation.isConfirmed = true;
+    if (outcome.ok) return ok(outcome.value as T);
+    const { error } = outcome.error;
+    if (error instanceof Rejection) return failed(error.refusal);
+    if (error instanceof StoreError) {
+      const message = "the owner's store has failed; repeat the operation";
+      return failed(localRefusal("UNCERTAIN", message));
+    }
+    if (!(error instanceof StrayWrite)) throw error;
+    warn(error);
+    const reason = error.mayHaveLanded ? "INTERNAL" : "INVALID";
+    return failed(localRefusal(reason, error.message, { metadata: { cause: STRAY_WRITE } }));
+  }
+
   /** If the range left before the client's next attempt, the new owner would run it again. */
   #finish(request: RunningRequest, operation: HandlerOperation, isUnheard: boolean): void {
     if (request.isContinued) return;
@@ -339,47 +406,34 @@ export class RequestPath {
     void collected.then(() => request.finish());
     request.admission.finish();
   }
+}
 
-  async #resultOf<T>(
-    operation: HandlerOperation,
-    { admission, contexts, epoch }: RunningRequest,
-    caller: Caller,
-    { readOnly, serial }: HandlerOptions<T>,
-  ): Promise<Result<T, Refusal>> {
-    const { moving, queue, warn } = this.#parts;
-    const { forOutcome, name } = operation;
-    if (operation.outcome === undefined && serial === true) {
-      const refusal = await queue.waitForSerialResult(forOutcome, caller, name);
-      if (refusal !== undefined) return failed(refusal);
-    } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, caller);
-    const { outcome } = operation;
-    if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
-    if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
-    const ranges = contexts.map(({ fenceToken }) => fenceToken);
-    if (moving && !(await moving.mover.replicate(ranges, readOnly !== true, operation.keysRead))) {
-      const message = "the range's replicas have not confirmed the operation; repeat it";
-      return failed(localRefusal("UNCERTAIN", message));
-    }
-    const held = admission.assertStillHeld();
-    if (held.ok && (operation.isConfirmed || operation.epoch === epoch)) {
-      operation.isConfirmed = true;
-      if (outcome.ok) return ok(outcome.value as T);
-      const { error } = outcome.error;
-      if (error instanceof Rejection) return failed(error.refusal);
-      if (error instanceof StoreError)
-        return failed(
-          localRefusal("UNCERTAIN", "the owner's store has failed; repeat the operation"),
-        );
-      if (!(error instanceof StrayWrite)) throw error;
-      warn(error);
-      const reason = error.mayHaveLanded ? "INTERNAL" : "INVALID";
-      return failed(localRefusal(reason, error.message, { metadata: { cause: STRAY_WRITE } }));
-    }
-    if (!outcome.ok && !(outcome.error.error instanceof Rejection)) warn(outcome.error.error);
-    if (!held.ok) return held;
-    const message = "an attempt under an earlier epoch was still running; repeat the operation";
-    return failed(localRefusal("UNCERTAIN", message));
+/** Names the key with its keyspace. The request has not been checked yet. */
+function keyOf({ claim, headers }: Arrival): string | undefined {
+  const given = claim?.key ?? headers?.["cadastre-key"];
+  const key = given instanceof Uint8Array ? keyToHeader(given) : given;
+  const keyspace = claim?.keyspace ?? headers?.["cadastre-keyspace"];
+  return typeof key === "string" && typeof keyspace === "string" ? `${keyspace}/${key}` : undefined;
+}
+
+/** A caller may use one id for several keys. */
+function operationOf({ claim, headers }: Arrival, key: string | undefined): string | undefined {
+  const id = claim?.operationId
+    ? operationIdToText(claim.operationId)
+    : headers?.["cadastre-operation"];
+  return typeof id === "string" && key !== undefined ? `${id} ${key}` : undefined;
+}
+
+function foreignAmong(claims: Some<CheckedClaim>, client: Client): Refusal | undefined {
+  for (const claim of claims) {
+    const refusal = foreignClaim(claim, client);
+    if (refusal !== undefined) return refusal;
   }
+  return undefined;
+}
+
+function mayMissAnswer({ isAbandoned, untilMs }: Caller, nowMs: number): boolean {
+  return nowMs > untilMs - TRANSIT_MS || isAbandoned?.() === true;
 }
 
 function mayBeOfStore(thrown: unknown): boolean {
