@@ -1,7 +1,7 @@
 /**
  * Reports the key rules of one node or gateway to the cluster, which lists a difference as a
  * problem (decision 0084). Reports are best effort: no request waits for one, and a cluster that is
- * too old or unavailable does not get it. The answers name the owners that others cannot reach.
+ * unavailable does not get it. The answers name the owners that others cannot reach.
  */
 
 import type { ReportKeyRulesRequest, Suspect } from "../../common/wire/api.ts";

@@ -239,19 +239,6 @@ test("a planner that passes a new range between two empty stores accepts neither
   await expect(world.append("apple", "?", SOON)).rejects.toThrow();
 });
 
-test("with servers that know nothing of stores, re-onboarding still accepts one", async () => {
-  const world = await twoOwners();
-  hideStores(world);
-  await restartOn(world, { a: new MemoryStore() });
-  expect(await storeProblems(world)).toEqual([]);
-  await world.reached(await world.startMove("a", { key: "plum" }), "aborted");
-  await cli(world, "node re-onboard a --yes");
-  expect(await world.append("apple", "new")).toBe("new");
-  // The copy of the aborted move has to be deleted first.
-  await world.pass(15_000);
-  await world.move("a", "plum");
-});
-
 // Node c owns the range throughout, so the replicas on a and b stay at its one epoch.
 test.each(["the volumes", "the empty stores again"])(
   "when only replicas are left and start on %s, which lack a write, they serve nothing",

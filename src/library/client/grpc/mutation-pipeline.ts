@@ -241,7 +241,7 @@ export class MutationPipeline {
     // Stays for good: the cancellation of a stream that is over arrives as an error, too.
     stream.on("error", (error) => {
       const why = this.#options.toRefusal(error, stream);
-      // The server is too old for the stream, has no room for it, or does not permit it.
+      // The server lacks the stream, has no room for it, or does not permit it.
       const isRejected = ["INVALID", "OVERLOADED", "DENIED"].includes(why.reason);
       if (isRejected && this.#stream === stream) {
         this.#unaryUntilMs = performance.now() + UNARY_ONLY_MS;

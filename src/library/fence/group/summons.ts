@@ -13,7 +13,7 @@ const PROGRESS_MS = 2_000;
 const LATE_FRAME_MS = 1_000;
 
 export class Summons {
-  /** Of the last summons. undefined: no server has said, perhaps because all are too old. */
+  /** Of the last summons. undefined: no server has said. */
   revision: Revision | undefined;
   /** Of the server that has told of it. */
   term = 0;

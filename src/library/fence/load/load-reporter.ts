@@ -1,8 +1,7 @@
 /**
  * Sends a node's load to the leader of each shard. Reports are best effort: one that fails is
- * dropped silently, as all are by a cluster that is too old for them. A node without load sends
- * few, once the leader's window holds nothing else (decision 0090), and looks for new load when a
- * renewal has woken it anyway.
+ * dropped silently. A node without load sends few, once the leader's window holds nothing else
+ * (decision 0090), and looks for new load when a renewal has woken it anyway.
  */
 
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../common/base/usage.ts";

@@ -27,7 +27,7 @@ import type { StopTime } from "./stop-time.ts";
 const URGENT_LIMITS = { deadlineMs: 2_000 };
 /** Any other is awaited, also over the very slow links of a node that is lapsing (law 51). */
 const LIMITS = { deadlineMs: 12_000, attemptMs: 12_000, hedgeMs: 2_000 };
-/** Applies once a leader has answered. The longer delays are for a cluster that is too old. */
+/** Applies once a leader has answered. */
 const HEARD_RETRY_MS_MAX = 500;
 /** Changes that come together share a report. */
 const GAP_MS = 10;
