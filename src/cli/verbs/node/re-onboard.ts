@@ -68,16 +68,7 @@ async function reOnboardNode(
     const ranges = await rangesOf(client, { node, listed }, options, call);
     for (const keyspace of new Set(ranges.map(({ descriptor }) => descriptor.keyspace)))
       noteNotJoined(context, [node], keyspace);
-    const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call).catch(
-      (error: unknown) => {
-        const isOld =
-          error instanceof CoordinationError &&
-          error.refusal.metadata["cause"] === "clusterVersion";
-        if (!isOld) throw error;
-        if (ranges.length === 0) context.note(`No store is accepted: ${error.message}.`);
-        return false;
-      },
-    );
+    const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call);
     const fallbacks = await findFallbacks(client, { nodeId, ranges }, call);
     const copies = fallbacks.filter((one) => one.nodeId !== undefined).map(fallbackText);
     if (options.yes !== true) askFirst({ nodeId, rangeCount: ranges.length, hasNewStore, copies });

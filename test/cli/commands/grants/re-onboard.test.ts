@@ -1,6 +1,7 @@
 // `cadastre node re-onboard`: a node begins anew with ranges whose data it does not have, and only
 // when somebody says that they may be lost.
 import { expect, test } from "vitest";
+import { ok } from "../../../../src/common/base/result.ts";
 import { FakeDirectory } from "../fake-directory.ts";
 import { runVerb } from "../run-verb.ts";
 
@@ -10,6 +11,7 @@ function demo(): FakeDirectory {
   fake.addKeyspace("demo", ["g", "m"]);
   fake.addNode("n1");
   fake.distrust("1.102.1", "n1");
+  fake.services.moves.acceptStore = () => Promise.resolve(ok({ header: fake.header() }));
   return fake;
 }
 
@@ -44,11 +46,4 @@ test("untrusted ranges show in the status, the list of nodes and the explanation
   const explained = await runVerb(fake, ["explain", "range", "1.102.1"]);
   expect(explained.out).toContain("n1 was granted it and gave it up");
   expect(explained.out).toContain("cadastre node re-onboard n1 --range 1.102.1 --yes");
-});
-
-test("with nothing to grant, an older cluster says that it cannot accept a store", async () => {
-  const fake = demo();
-  fake.addNode("n2");
-  const run = await runVerb(fake, ["node", "re-onboard", "n2", "--yes"]);
-  expect([run.exit, run.err]).toEqual([0, expect.stringContaining("needs cluster version 6")]);
 });
