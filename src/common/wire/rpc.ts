@@ -141,8 +141,8 @@ export interface CallRules<Request, Input> {
   readonly onSplit: SplitRule<Request>;
   /** The answer does not come from replicated state, so a server that lags may give it. */
   readonly ignoresLag?: true;
-  /** From this cluster version on, a follower has the shard's leader answer the request. */
-  readonly leaderSince?: (request: Draft<Request>) => number | undefined;
+  /** A follower has the shard's leader answer the request. */
+  readonly asksLeader?: (request: Draft<Request>, clusterVersion: number) => boolean;
   /** Narrows the keyspace that `group` names to one shard. Default: its first. */
   readonly routingKey?: (request: Draft<Request>) => RoutingKey | undefined;
   /** Client and server both reject the request until the cluster has this version. */

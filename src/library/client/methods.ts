@@ -4,7 +4,7 @@
  */
 
 import { type GroupId, ROOT_GROUP } from "../../common/base/brands.ts";
-import { type Result } from "../../common/base/result.ts";
+import type { Result } from "../../common/base/result.ts";
 import { WHOLE_SPAN } from "../../common/base/span.ts";
 import type { WarningLog } from "../../common/base/text/unknown-options.ts";
 import type * as api from "../../common/wire/api.ts";

@@ -2,7 +2,6 @@
  * The operator's controls of the balancer (proto/cadastre/v1/keyspaces.proto).
  */
 
-import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import { PAUSE_MS_MAX } from "../limits.ts";
 import { optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -22,7 +21,6 @@ import type { BalanceBy } from "../../base/keyspace-settings.ts";
 export type { BalanceBy };
 
 const balanceBy = enumOf({ count: "BY_COUNT", load: "BY_LOAD" });
-const needs = () => [MOVES_VERSION, "controlling the balancer"] as const;
 
 /** Settings that are left out stay as they are. */
 export interface UpdateBalancingRequest {
@@ -42,7 +40,6 @@ export const updateBalancing: Rpc<"keyspaces", UpdateBalancingRequest, HeaderAns
     scope: inKeyspace,
     retry: "requestId",
     group: "root",
-    needs,
     onSplit: "unaffected",
     request: message({
       requestId,
@@ -68,7 +65,6 @@ export const pauseBalancer: Rpc<"keyspaces", PauseBalancerRequest, HeaderAnswer>
     role: "operator",
     retry: "requestId",
     group: "root",
-    needs,
     onSplit: "unaffected",
     request: message({ requestId, durationMs: uint32({ max: PAUSE_MS_MAX }) }),
     answer: message({ header }),
@@ -117,9 +113,8 @@ export const getBalancer: Rpc<"keyspaces", GetBalancerRequest, GetBalancerAnswer
     scope: inKeyspace,
     retry: "read",
     group: (request) => request.group ?? request.keyspace,
-    needs,
     onSplit: "byCaller",
-    leaderSince: () => COPIES_VERSION,
+    asksLeader: () => true,
     request: message({ keyspace: name, group: optional(uint32()) }),
     answer: message({
       header,

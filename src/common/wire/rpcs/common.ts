@@ -40,7 +40,7 @@ export interface Header {
   readonly term: Term;
   /** Set by a crowded server: how long to wait before adding a call because an answer is late. */
   readonly patienceMs?: number | undefined;
-  /** Changes when a server is added, removed or moved. Routers and older servers have none. */
+  /** Changes when a server is added, removed or moved. Routers have none. */
   readonly serversDigest?: number | undefined;
   /** Differs between two clusters that have the same id. */
   readonly founderMark?: number | undefined;

@@ -4,14 +4,13 @@
  */
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
-import { COPIES_VERSION, OWN_TOOL_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { NodeRoom } from "../../base/room.ts";
 import type { Span } from "../../base/span.ts";
 import { ADDRESS_CHARS_MAX, ITEMS_MAX, PROBES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { enumOf, flag, prose, text, uint32, uint64, word } from "../protobuf/scalars.ts";
-import { type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
+import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { address, type Header, header, name, type Owner, owner, span } from "./common.ts";
 import {
   type CopyProgress,
@@ -26,8 +25,7 @@ import {
 /** What the calls of the Moves service have in common. */
 export const IN_GROUP: {
   readonly group: (request: { readonly group: GroupId }) => GroupId;
-  readonly needs: () => Need;
-} = { group: (request) => request.group, needs: () => [MOVES_VERSION, "moving ranges"] };
+} = { group: (request) => request.group };
 
 /** Without a group, a call goes to the shard that created its range, else to the first. */
 export function inDefaultShard<
@@ -69,7 +67,7 @@ export interface CheckInRequest {
   readonly group: GroupId;
   readonly address: string;
   readonly deleted: readonly DeletionRef[];
-  /** The node's replication protocol. Absent: a node before 0.3.0. */
+  /** The node's replication protocol. */
   readonly protocol?: number | undefined;
   /** Why the node's store fails. */
   readonly storeError?: string | undefined;
@@ -123,14 +121,12 @@ export interface CheckInAnswer {
 /** Offers a node for moves, and fetches its orders to delete. Call it about once a second. */
 export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves", "CheckIn", {
   ...IN_GROUP,
-  needs: ({ usesOwnTool }) =>
-    usesOwnTool ? [OWN_TOOL_VERSION, "copying with a store's own tool"] : IN_GROUP.needs(),
   role: "node",
   isRoutine: true,
   retry: "idempotent",
   onSplit: "byCaller",
   // Only the leader has a use for these, which are not in the log.
-  leaderSince: ({ awaitedCopies, room }) => (room ?? awaitedCopies) && COPIES_VERSION,
+  asksLeader: ({ awaitedCopies, room }) => (room ?? awaitedCopies) !== undefined,
   request: message({
     owner,
     group: uint32(),
@@ -241,13 +237,6 @@ export type CopyEvent =
   | "isolated"
   | "waiting";
 
-const EVENTS_OF_VERSION_4: ReadonlySet<CopyEvent> = new Set([
-  "withdrawn",
-  "stepDown",
-  "isolated",
-  "waiting",
-]);
-
 export interface CopyReport extends CopyRef {
   readonly epoch: Epoch;
   readonly event: CopyEvent;
@@ -327,10 +316,6 @@ export const reportCopies: Rpc<"moves", ReportCopiesRequest, ReportCopiesAnswer>
   "ReportCopies",
   {
     ...IN_GROUP,
-    needs: ({ reports }) =>
-      reports.some(({ event }) => EVENTS_OF_VERSION_4.has(event))
-        ? [COPIES_VERSION, "stepping down or withdrawing a hand-over"]
-        : IN_GROUP.needs(),
     role: "node",
     isRoutine: true,
     retry: "idempotent",

@@ -3,7 +3,6 @@
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";
-import { GRANT_EACH_VERSION } from "../../base/cluster-version.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { SINGLE_GRANTS_MAX } from "../limits.ts";
 import { Flaw, optional, present } from "../protobuf/codec.ts";
@@ -64,7 +63,6 @@ export const grantEach: Rpc<"ownership", GrantEachRequest, GrantEachAnswer> = un
     retry: "idempotent",
     group: (request) => request.group,
     onSplit: "byHandler",
-    needs: () => [GRANT_EACH_VERSION, "GrantEach"],
     parts: { count: ({ grants }) => grants.length, list: asGrantCalls },
     request: message(
       {

@@ -4,7 +4,6 @@
  */
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
-import { COPIES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { ITEMS_MAX, LINE_CHARS_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -199,9 +198,8 @@ export const explainRange: Rpc<"ownership", ExplainRangeRequest, ExplainRangeAns
     scope: onRange,
     retry: "read",
     group: (request) => request.group,
-    needs: () => [PLACEMENT_VERSION, "explaining placement"],
     onSplit: "searchById",
-    leaderSince: () => COPIES_VERSION,
+    asksLeader: () => true,
     request: message({ rangeId: name, group: optional(uint32()) }),
     answer: message({
       header,

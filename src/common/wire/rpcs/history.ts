@@ -5,13 +5,12 @@
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
-import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { HISTORY_PAGE_MAX, LINE_CHARS_MAX } from "../limits.ts";
 import { Flaw, optional } from "../protobuf/codec.ts";
 import { type Fields, list, message } from "../protobuf/messages.ts";
 import { bool, flag, string, prose, uint32, uint64 } from "../protobuf/scalars.ts";
-import { inKeyspace, type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { header, type HeaderAnswer, key, name, type Owner, owner, spanOrWhole } from "./common.ts";
 import { pageToken } from "./reads.ts";
 
@@ -74,7 +73,6 @@ export interface LookupAtAnswer extends HeaderAnswer {
   readonly until: HistoryEvent | undefined;
 }
 
-const needs = (): Need => [MOVES_VERSION, "ownership history"];
 const line = optional(prose({ max: LINE_CHARS_MAX }));
 
 const pastRange: Fields<PastRange> = {
@@ -108,7 +106,6 @@ export const getHistory: Rpc<
     keyspace === undefined ? onRange({ rangeId }) : inKeyspace({ keyspace }),
   retry: "read",
   group: "any",
-  needs,
   onSplit: "byHandler",
   request: message(
     {
@@ -149,7 +146,6 @@ export const lookupAt: Rpc<"directory", LookupAtRequest, LookupAtAnswer> = unary
     scope: inKeyspace,
     retry: "read",
     group: "any",
-    needs,
     onSplit: "byHandler",
     request: message<LookupAtRequest>(
       {
@@ -206,7 +202,6 @@ export const listEvents: Rpc<"directory", ListEventsRequest, ListEventsAnswer> =
     }),
     retry: "read",
     group: (request) => request.group,
-    needs: () => [COPIES_VERSION, "listing recent events"],
     onSplit: "byCaller",
     request: message({ group: uint32() }),
     answer: message({

@@ -4,7 +4,6 @@
  */
 
 import { type Bytes, compareBytes } from "../../base/bytes.ts";
-import { MOVES_VERSION } from "../../base/cluster-version.ts";
 import { BULK_BYTES_MAX, REPLICAS_MAX, SPLIT_KEYS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
@@ -99,7 +98,6 @@ export const stageImport: Rpc<"keyspaces", StageImportRequest, StageImportAnswer
   "StageImport",
   {
     ...IMPORT_STEP,
-    needs: ({ rows }) => (hasReplicas(rows) ? [MOVES_VERSION, "importing replicas"] : undefined),
     onSplit: "unaffected",
     request: message(
       { keyspace: name, importId: name, part: uint32(), rows: list(importRow, { min: 1 }) },

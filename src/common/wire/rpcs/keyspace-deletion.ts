@@ -2,7 +2,6 @@
  * Deleting a keyspace (proto/cadastre/v1/keyspaces.proto).
  */
 
-import { COPIES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { optional } from "../protobuf/codec.ts";
 import { message } from "../protobuf/messages.ts";
 import { bool, flag, uint64 } from "../protobuf/scalars.ts";
@@ -35,10 +34,6 @@ export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeysp
     scope: inKeyspace,
     retry: "idempotent",
     group: "root",
-    needs: ({ purgeData }) =>
-      purgeData
-        ? [COPIES_VERSION, "purging a keyspace's data"]
-        : [PLACEMENT_VERSION, "deleting a keyspace"],
     onSplit: "byHandler",
     request: message({
       keyspace: name,

@@ -5,7 +5,7 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../base/cluster-version.ts";
 import {
   chosenSettings,
   givenSettings,
@@ -26,7 +26,7 @@ import {
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
-import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, type Need, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
   header,
@@ -207,12 +207,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     scope: (request) => ({ keyspaces: [request.name] }),
     retry: "requestId",
     group: "root",
-    needs: (request) => {
-      const needed = versionNeeded(chosenSettings(withDefaultMinimum(request)));
-      if (needed !== undefined && needed[0] >= MOVES_VERSION) return needed;
-      if (request.shard) return [MOVES_VERSION, "choosing a keyspace's shard"];
-      return request.splitKeys?.length ? [PLACEMENT_VERSION, "automatic placement"] : needed;
-    },
+    needs: (request) => unreleasedNeed(chosenSettings(withDefaultMinimum(request))),
     onSplit: "unaffected",
     request: refined(
       message({
@@ -282,11 +277,7 @@ export const updateKeyspace: Rpc<
   scope: inKeyspace,
   retry: "requestId",
   group: "root",
-  needs: (request) => {
-    const needed = versionNeeded(request);
-    if (!request.replicas || (needed?.[0] ?? 0) > GROWTH_VERSION) return needed;
-    return [GROWTH_VERSION, "changing the number of replicas"];
-  },
+  needs: unreleasedNeed,
   onSplit: "byHandler",
   request: refined(message(updateFields), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;
@@ -302,6 +293,12 @@ export const updateKeyspace: Rpc<
     return { ...input, leaseDurationMs, renewIntervalMs };
   },
 });
+
+/** Every cluster that serves clients has the settings of earlier versions. */
+function unreleasedNeed(given: OptionalSettings): Need | undefined {
+  const needed = versionNeeded(given);
+  return needed !== undefined && needed[0] >= DURABILITY_VERSION ? needed : undefined;
+}
 
 /** An update's request does not say the keyspace's kind, so its handler checks again. */
 export function tenantsFlaw(
@@ -330,9 +327,9 @@ function withLeaseTerms<Request extends LeaseTerms>(request: Request): Request |
 export interface ListKeyspacesRequest extends PageRequest, PartialRequest {
   /** Asks only for the settings, which need no shard. The records may then be `uncounted`. */
   readonly skipCounts?: boolean | undefined;
-  /** Asks which of these names are gone. Routers and servers before 0.4.0 ignore it. */
+  /** Asks which of these names are gone. Routers ignore it. */
   readonly checkNames?: readonly string[] | undefined;
-  /** Only these are wanted, at most 1,000. Older routers and servers list the others too. */
+  /** Only these are wanted, at most 1,000. Routers of 0.6.0 list the others too. */
   readonly names?: readonly string[] | undefined;
 }
 

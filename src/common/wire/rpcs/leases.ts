@@ -57,7 +57,7 @@ export interface LeaseDuration {
   readonly renewIntervalMs: number;
   /** Its owners serve on while the directory is away. */
   readonly servesOn: boolean;
-  /** "given" in a range keyspace too. Absent if the server is older, or its root replica lags. */
+  /** "given" in a range keyspace too. Absent if the server's root replica lags. */
   readonly hashFunction?: HashFunction | undefined;
 }
 
@@ -114,7 +114,6 @@ export interface CloseSessionRequest {
   readonly group: GroupId;
 }
 
-/** Declares no `needs`, which would make a stopping node wait for the cluster version to rise. */
 export const closeSession: Rpc<"ownership", CloseSessionRequest, { readonly header: Header }> =
   unary("ownership", "CloseSession", {
     ...KEEPS_RANGES,
@@ -278,7 +277,7 @@ export interface RenewAnswer {
   readonly changes: readonly HoldChange[];
   /** The last entry that touched a range of the node. A watch with sparse progress must show it. */
   readonly changedRevision?: Revision | undefined;
-  /** When the node was last asked for a readiness report. Absent if the server is older. */
+  /** When the node was last asked for a readiness report. */
   readonly summonedRevision?: Revision | undefined;
 }
 

@@ -5,7 +5,6 @@
 
 import type { GroupId } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import {
   REPORT_KEYS_MAX,
@@ -18,7 +17,7 @@ import {
 import { type Codec, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, bytes, flag, string, uint32, uint64, varint } from "../protobuf/scalars.ts";
-import { inKeyspace, type Need, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, key, name, type Owner, owner, span } from "./common.ts";
 import { TENANT_FIELDS_MAX } from "../../base/keyspace-settings.ts";
 
@@ -143,8 +142,6 @@ const rangeUsage: Codec<RangeUsage> = message({
   middleKey: optional(bytes(SAMPLED_KEY_BYTES_MAX)),
 });
 
-const needs = (): Need => [MOVES_VERSION, "load reporting"];
-
 export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> = unary(
   "ownership",
   "ReportLoad",
@@ -153,7 +150,6 @@ export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> =
     isRoutine: true,
     retry: "idempotent",
     group: (request) => request.group,
-    needs,
     onSplit: "byCaller",
     request: message({
       owner,
@@ -189,9 +185,8 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
     scope: inKeyspace,
     retry: "read",
     group: (request) => request.group ?? request.keyspace,
-    needs,
     onSplit: "byCaller",
-    leaderSince: ({ askLeader }) => (askLeader ? MOVES_VERSION : undefined),
+    asksLeader: ({ askLeader }) => askLeader === true,
     request: message({
       keyspace: name,
       limit: uint32({ max: 200 }),

@@ -4,7 +4,6 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
-import { COPIES_VERSION, NODE_NAMES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, LINE_CHARS_MAX, MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
@@ -213,7 +212,6 @@ export const canStop: Rpc<"moves", CanStopRequest, CanStopAnswer> = unary("moves
   role: "reader",
   retry: "read",
   group: "root",
-  needs: IN_GROUP.needs,
   onSplit: "byHandler",
   request: message({ nodeIds: list(name, { min: 1, max: ITEMS_MAX }) }),
   answer: message({
@@ -290,7 +288,6 @@ export const startCheck: Rpc<
   Loose<StartCheckRequest>
 > = unary("moves", "StartCheck", {
   ...IN_GROUP,
-  needs: ({ data }) => (data ? [COPIES_VERSION, "comparing the data of copies"] : IN_GROUP.needs()),
   role: "operator",
   retry: "idempotent",
   onSplit: "byCaller",
@@ -333,7 +330,6 @@ export const acceptStore: Rpc<
   Loose<AcceptStoreRequest, "group">
 > = unary("moves", "AcceptStore", {
   ...IN_GROUP,
-  needs: () => [NODE_NAMES_VERSION, "accepting a replaced store"],
   role: "operator",
   retry: "idempotent",
   onSplit: "byCaller",

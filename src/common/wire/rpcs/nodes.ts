@@ -4,7 +4,6 @@
  */
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
-import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { LABELS_MAX, SERVED_KEYSPACES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
@@ -40,7 +39,7 @@ export interface RegisterRequest {
   readonly requestId: RequestId;
   readonly nodeId: string;
   readonly dataUuid: string;
-  /** Empty for a node that serves no requests, which needs cluster version 4. */
+  /** Empty for a node that serves no requests. */
   readonly addresses: readonly string[];
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -50,9 +49,9 @@ export interface RegisterRequest {
   readonly keyspaces?: readonly string[] | undefined;
   /** The node has a session and a watch in every shard. Required once several are in use. */
   readonly severalShards?: boolean | undefined;
-  /** This process reports its readiness to each shard. Ignored below cluster version 4. */
+  /** This process reports its readiness to each shard. */
   readonly reportsReadiness?: boolean | undefined;
-  /** Nodes with the same name run in one process. Ignored below cluster version 5. */
+  /** Nodes with the same name run in one process. */
   readonly member?: string | undefined;
   /** Rejects the registration while another live node has one of the addresses. */
   readonly exclusiveAddress?: boolean | undefined;
@@ -120,10 +119,6 @@ export const register: Rpc<
   scope: registrationScope,
   retry: "requestId",
   group: "root",
-  needs: (request) => {
-    if (request.addresses.length === 0) return [COPIES_VERSION, "a node without an address"];
-    return request.keyspaces?.length ? [PLACEMENT_VERSION, "naming a node's keyspaces"] : undefined;
-  },
   onSplit: "byHandler",
   request: message({
     requestId,
@@ -256,7 +251,6 @@ export const updateNode: Rpc<"ownership", UpdateNodeRequest, UpdateNodeAnswer> =
     role: "operator",
     retry: "requestId",
     group: "root",
-    needs: () => [MOVES_VERSION, "updating a node"],
     onSplit: "unaffected",
     request: message(
       {
@@ -294,7 +288,6 @@ export const drainNode: Rpc<"ownership", DrainNodeRequest, HeaderAnswer> = unary
     ownerMay: true,
     retry: "requestId",
     group: "root",
-    needs: () => [PLACEMENT_VERSION, "draining a node"],
     onSplit: "byHandler",
     request: message({ requestId, nodeId: name, incarnation: optional(uint64()), undrain: flag }),
     answer: headerAnswer,
@@ -316,7 +309,6 @@ export const removeNode: Rpc<"ownership", RemoveNodeRequest, HeaderAnswer> = una
     role: "operator",
     retry: "idempotent",
     group: "root",
-    needs: () => [PLACEMENT_VERSION, "removing a node"],
     onSplit: "byHandler",
     request: message({ nodeId: name, incarnation: optional(uint64()), acceptDataLoss: flag }),
     answer: headerAnswer,
@@ -357,7 +349,6 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
     scope: ({ nodeId }) => ({ node: nodeId }),
     retry: "read",
     group: "any",
-    needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
     onSplit: "byHandler",
     request: message({
       nodeId: name,

@@ -4,7 +4,6 @@
  */
 
 import type { Epoch, GroupId } from "../../base/brands.ts";
-import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { optional, present } from "../protobuf/codec.ts";
@@ -180,9 +179,8 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
     retry: "idempotent",
     admission: "keepsRanges",
     group: (request) => request.group,
-    needs: () => [COPIES_VERSION, "readiness reporting"],
     onSplit: "byCaller",
-    leaderSince: () => COPIES_VERSION,
+    asksLeader: () => true,
     request: message({
       owner,
       group: uint32(),

@@ -69,13 +69,13 @@ export const requireReplica: Stage = (next, { row }, host) => {
  * may never reach it. If the leader does not answer in half of the time, this server does.
  */
 export const askLeader: Stage = (next, { row }, host) => {
-  const [{ leaderSince }, relay] = [row, TO_HOLDER.get(row.path)];
-  if (leaderSince === undefined || relay === undefined) return next;
+  const [{ asksLeader }, relay] = [row, TO_HOLDER.get(row.path)];
+  if (asksLeader === undefined || relay === undefined) return next;
   const method: Relay = { ...relay, target: "leader", retry: "never" };
   return async (request, context) => {
     let group = namedPlace(row, request);
-    const since = leaderSince(request as object) ?? Infinity;
-    if (group === undefined || host.rootState.version < since) return next(request, context);
+    const isForLeader = asksLeader(request as object, host.rootState.version);
+    if (group === undefined || !isForLeader) return next(request, context);
     if (typeof group === "string") {
       const place = await findPart(host, { keyspace: group }, context);
       if (!place.ok) return place;

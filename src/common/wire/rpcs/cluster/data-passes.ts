@@ -4,11 +4,10 @@
  */
 
 import type { GroupId } from "../../../base/brands.ts";
-import { GROWTH_VERSION } from "../../../base/cluster-version.ts";
 import { ADDRESS_CHARS_MAX, NAME_CHARS_MAX } from "../../limits.ts";
 import { message } from "../../protobuf/messages.ts";
 import { bool, text, uint32 } from "../../protobuf/scalars.ts";
-import { type Need, type Rpc, unary } from "../../rpc.ts";
+import { type Rpc, unary } from "../../rpc.ts";
 import { header, type HeaderAnswer, name } from "../common.ts";
 
 /** What the holder of a pass may do at its node. */
@@ -45,8 +44,7 @@ const AT_LEADER = {
   retry: "read",
   onSplit: "byCaller",
   group: (request: { readonly group: GroupId }): GroupId => request.group,
-  leaderSince: (): number => GROWTH_VERSION,
-  needs: (): Need => [GROWTH_VERSION, "exporting or importing data"],
+  asksLeader: (): boolean => true,
 } as const;
 
 export const issueDataPass: Rpc<"cluster", IssueDataPassRequest, IssueDataPassAnswer> = unary(

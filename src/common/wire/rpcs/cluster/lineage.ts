@@ -4,7 +4,6 @@
 
 import { type Epoch, GENERATION_LIMIT, type GroupId } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
-import { LINEAGE_VERSION } from "../../../base/cluster-version.ts";
 import { KEY_EPOCHS_MAX } from "../../limits.ts";
 import { type Codec, optional } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
@@ -88,7 +87,6 @@ export interface CheckLineageAnswer {
   readonly storePosition?: StorePosition | undefined;
 }
 
-/** Nodes ask at every cluster version, so it names none. Older servers answer INVALID. */
 export const checkLineage: Rpc<"ownership", CheckLineageRequest, CheckLineageAnswer> = unary(
   "ownership",
   "CheckLineage",
@@ -130,7 +128,6 @@ export const adoptNode: Rpc<"cluster", AdoptNodeRequest, { readonly header: Head
     role: "admin",
     retry: "idempotent",
     group: "root",
-    needs: () => [LINEAGE_VERSION, "adopting a node"],
     onSplit: "byHandler",
     request: message({ nodeId: name, dryRun: flag }),
     answer: message({ header }),

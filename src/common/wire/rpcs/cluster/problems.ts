@@ -3,11 +3,7 @@
  */
 
 import type { GroupId } from "../../../base/brands.ts";
-import {
-  COPIES_VERSION,
-  DURABILITY_VERSION,
-  GROWTH_VERSION,
-} from "../../../base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../../base/cluster-version.ts";
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../../limits.ts";
 import { optional, present } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
@@ -27,7 +23,6 @@ export interface ReportUnreachableAnswer {
   readonly isLeader: boolean;
 }
 
-/** It names no cluster version, which a router could not tell. Older servers answer INVALID. */
 export const reportUnreachable: Rpc<
   "directory",
   ReportUnreachableRequest,
@@ -39,7 +34,7 @@ export const reportUnreachable: Rpc<
   retry: "idempotent",
   group: (request) => request.group,
   onSplit: "byCaller",
-  leaderSince: () => COPIES_VERSION,
+  asksLeader: () => true,
   request: message({
     group: uint32(),
     nodeId: name,
@@ -98,7 +93,7 @@ export const reportLinks: Rpc<"directory", ReportLinksRequest, ReportLinksAnswer
     retry: "idempotent",
     group: (request) => request.keyspace,
     onSplit: "byHandler",
-    leaderSince: () => DURABILITY_VERSION,
+    asksLeader: (_, clusterVersion) => clusterVersion >= DURABILITY_VERSION,
     request: message({
       keyspace: name,
       senderId: text({ ...PRINTABLE, min: 1 }),
@@ -133,7 +128,7 @@ export interface ReportKeyRulesAnswer {
   readonly suspects?: readonly Suspect[] | undefined;
 }
 
-/** Tells where the caller finds the key in HTTP requests. Older servers answer INVALID. */
+/** Tells where the caller finds the key in HTTP requests. */
 export const reportKeyRules: Rpc<"directory", ReportKeyRulesRequest, ReportKeyRulesAnswer> = unary(
   "directory",
   "ReportKeyRules",
@@ -144,7 +139,7 @@ export const reportKeyRules: Rpc<"directory", ReportKeyRulesRequest, ReportKeyRu
     retry: "idempotent",
     group: (request) => request.keyspace,
     onSplit: "byHandler",
-    leaderSince: () => GROWTH_VERSION,
+    asksLeader: () => true,
     request: message({
       keyspace: name,
       node: optional(owner),

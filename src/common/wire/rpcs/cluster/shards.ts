@@ -4,7 +4,6 @@
 
 import type { GroupId, ServerId } from "../../../base/brands.ts";
 import type { Bytes } from "../../../base/bytes.ts";
-import { MOVES_VERSION } from "../../../base/cluster-version.ts";
 import type { Span } from "../../../base/span.ts";
 import { type Codec, optional } from "../../protobuf/codec.ts";
 import { list, message, numbers } from "../../protobuf/messages.ts";
@@ -105,7 +104,7 @@ export const listShards: Rpc<"keyspaces", NoFields, ListShardsAnswer> = unary(
   },
 );
 
-/** Cannot be undone. Afterwards, storage nodes and routers of 0.1.0 are refused. */
+/** Cannot be undone. */
 export const enableShards: Rpc<"keyspaces", NoFields, HeaderAnswer> = unary(
   "keyspaces",
   "EnableShards",
@@ -113,7 +112,6 @@ export const enableShards: Rpc<"keyspaces", NoFields, HeaderAnswer> = unary(
     role: "admin",
     retry: "idempotent",
     group: "root",
-    needs: () => [MOVES_VERSION, "using several metadata shards"],
     onSplit: "unaffected",
     request: message({}),
     answer: message({ header }),
@@ -128,7 +126,6 @@ export const splitShard: Rpc<"keyspaces", SplitShardRequest, SplitShardAnswer> =
     role: "admin",
     retry: "idempotent",
     group: "root",
-    needs: () => [MOVES_VERSION, "splitting a metadata shard"],
     onSplit: "unaffected",
     request: message({ keyspace: name, key, enable: flag }),
     answer: message({ header, group: uint32() }),
@@ -142,7 +139,6 @@ export const abandonShardSplit: Rpc<"keyspaces", AbandonShardSplitRequest, Heade
     role: "admin",
     retry: "idempotent",
     group: "root",
-    needs: () => [MOVES_VERSION, "splitting a metadata shard"],
     onSplit: "unaffected",
     request: message({ group: uint32({ min: 1 }) }),
     answer: message({ header }),
@@ -163,7 +159,6 @@ export const moveShard: Rpc<"keyspaces", MoveShardRequest, HeaderAnswer> = unary
     role: "admin",
     retry: "idempotent",
     group: "root",
-    needs: () => [MOVES_VERSION, "moving a metadata shard"],
     onSplit: "unaffected",
     request: message({ group: uint32({ min: 1 }), serverIds: numbers({ min: 1 }, { max: 5 }) }),
     answer: message({ header }),

@@ -22,7 +22,7 @@ import { membership, type Membership, serverFields } from "./members.ts";
 export interface GetStatusRequest {
   /** The server catches up with this group before it answers, as for a linearizable read. */
   readonly linearizableGroup?: GroupId | undefined;
-  /** The server relays the call to this one. Releases before 0.4.0 answer for themselves. */
+  /** The server relays the call to this one. */
   readonly ofServerId?: ServerId | undefined;
 }
 
@@ -147,7 +147,7 @@ export interface GroupStatus {
   readonly membershipIndex: number;
   /** The cluster changes this shard's members by itself. */
   readonly placed?: boolean | undefined;
-  /** The root group has none, and neither has a server of a release before 0.5.0. */
+  /** The root group has none. */
   readonly grants?: GrantCount | undefined;
 }
 
