@@ -7,6 +7,17 @@ import { ROOT, run, StepFailed } from "./child-processes.mjs";
 import { step } from "./progress.mjs";
 
 const BUNDLE = ".ci/bundle.mjs";
+const GENERATE = ".ci/generate.mjs";
+const GENERATED = "src/common/wire/generated";
+const GENERATE_INPUTS = [
+  "proto",
+  "package-lock.json",
+  GENERATE,
+  ".ci/message-types.mjs",
+  ".ci/protos.mjs",
+  "src/common/base",
+  "src/common/wire/limits.ts",
+];
 const BUILD_INPUTS = [
   "src",
   "proto",
@@ -27,7 +38,13 @@ export const TOOLS = {
 
 // ---- Install.
 
+/** Makes the source ready to load: its packages, and the modules that the protos give. */
 export async function install() {
+  await installPackages();
+  await generate();
+}
+
+async function installPackages() {
   if (isInstalled()) return;
   const first = !fs.existsSync(path.join(ROOT, "node_modules"));
   const why = first ? "first start only" : "package-lock.json changed";
@@ -71,6 +88,20 @@ function npmCommand() {
 }
 
 // ---- Build.
+
+async function generate() {
+  const stamp = hashOf(GENERATE_INPUTS);
+  if (readText(`${GENERATED}/.stamp`) === stamp) return;
+  const fresh = path.join(ROOT, `dist.generated.${process.pid}`);
+  try {
+    const exitCode = await run(process.execPath, [path.join(ROOT, GENERATE), fresh]);
+    if (exitCode !== 0) throw new StepFailed("cadastre: a proto file is wrong; the error is above");
+    fs.writeFileSync(path.join(fresh, ".stamp"), stamp);
+    replaceFolder(path.join(ROOT, GENERATED), fresh);
+  } finally {
+    fs.rmSync(fresh, { recursive: true, force: true });
+  }
+}
 
 /** Answers whether anything had to be built. A failed build leaves the old dist as it was. */
 export async function compile() {

@@ -2,8 +2,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { GroupId } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { STORED_SPANS_MAX } from "../../src/common/wire/limits.ts";
 import type { ReportEpochsRequest } from "../../src/common/wire/rpcs/cluster/backups.ts";
-import { STORED_SPANS_MAX } from "../../src/common/wire/streams/heartbeat-store.ts";
 import { RenewalBatcher } from "../../src/directory/server/features/leases/renewal-batcher.ts";
 import { backupOf, restore } from "../backup/support.ts";
 import { WAIT } from "../kit/virtual/cluster.ts";

@@ -2,11 +2,8 @@
 
 import { expect, test } from "vitest";
 import { bytesToHex, hexToBytes } from "../../src/common/base/bytes.ts";
-import {
-  HEARTBEAT,
-  TICKETS_MAX,
-  TOKEN_BYTES_MAX,
-} from "../../src/common/wire/streams/heartbeat.ts";
+import { TICKETS_MAX, TOKEN_BYTES_MAX } from "../../src/common/wire/limits.ts";
+import { HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
 import {
   decodeTicket,
   decodeToken,

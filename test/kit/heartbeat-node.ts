@@ -5,13 +5,13 @@
 
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../../src/common/base/bytes.ts";
 import { compareEndKeys, spanContains } from "../../src/common/base/span.ts";
+import { TICKETS_MAX } from "../../src/common/wire/limits.ts";
 import {
   type Beat,
   type BeatAnswer,
   type NodeIdentity,
   type OwnedRange,
   type RangeUpdate,
-  TICKETS_MAX,
 } from "../../src/common/wire/streams/heartbeat.ts";
 
 /** INVALID_ARGUMENT, NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED and FAILED_PRECONDITION. */

@@ -3,6 +3,8 @@
  * The proto files document each field's meaning and bounds, under the same names.
  */
 
+export type { Labels, ReadOptions } from "./formats.ts";
+export type * from "./generated/messages.ts";
 export type * from "./rpcs/cluster/backups.ts";
 export type * from "./rpcs/balancer.ts";
 export type * from "./rpcs/bounds.ts";

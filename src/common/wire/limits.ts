@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { GENERATION_LIMIT } from "../base/brands.ts";
 import { GRACE_MS } from "../base/time/lease-timing.ts";
 import { RECENT_REVISION_MS, REQUEST_MEMORY_MS } from "../base/time/request-timing.ts";
 
@@ -118,3 +119,26 @@ export const SHARDS_MAX = 64;
 export const PROBES_MAX = 64;
 /** What a crowded server may ask for. A default lease outlasts it, and a redial after it. */
 export const PATIENCE_MS_MAX = 3_000;
+
+/** A node remembers so many generations, the latest ones. */
+export const GENERATIONS_KEPT = 16;
+
+export const KNOWN_DIGESTS_MAX = 16;
+
+/** The most links of a report, and suspects of a keyspace. */
+export const LINKS_MAX = 32;
+
+export const STORED_SPANS_MAX = 20_000;
+
+/** A token holds at most one key for each shard. */
+export const TOKEN_BYTES_MAX: number = 320 * 1024;
+
+export const TICKETS_MAX = 10_000;
+
+/** This also rejects a wall clock in microseconds or nanoseconds. */
+export const CLOCK_MS_MAX: number = 2 ** 48;
+
+export const GENERATION_MAX: number = GENERATION_LIMIT - 1;
+
+export const ACTIVE_RANGES_MAX = 10_000;
+export const TICKET_BYTES_MAX = 192;

@@ -6,6 +6,8 @@
 import type { GroupId, Revision } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
+import { described } from "./described.ts";
+import type { MethodTypes } from "./generated/messages.ts";
 import { type Codec, Flaw } from "./protobuf/codec.ts";
 import { serializer } from "./protobuf/messages.ts";
 import { protoMethod } from "./protobuf/schema.ts";
@@ -86,8 +88,9 @@ export function onRange(range: NamedRange): Scope {
 
 /** What every method declares, whether it is unary or a stream. */
 interface MethodDeclaration<Request, Answer> extends Access<Request, Answer> {
-  readonly request: Codec<Request>;
-  readonly answer: Codec<Answer>;
+  /** Default for both: what the proto file describes. */
+  readonly request?: Codec<Request>;
+  readonly answer?: Codec<Answer>;
   /**
    * Why a retry is safe: the call changes nothing, has the same effect when repeated, or carries a
    * request id under which its group remembers the answer (law 5). Default: "read".
@@ -203,11 +206,23 @@ type Completed<Request, Input> = [Input] extends [Draft<Request>]
   ? unknown
   : { readonly complete: unknown };
 
-export function unary<Service extends ServiceName, Request, Answer, Input>(
+/** A codec is required unless the type is the one that is generated for the message. */
+type Coded<Name extends string, T, Generated> = [T, Generated] extends [Generated, T]
+  ? unknown
+  : Readonly<Record<Name, unknown>>;
+
+type TypesOf<Service extends ServiceName, Method extends string> = MethodTypes[keyof MethodTypes &
+  `${(typeof SERVICES)[Service]}/${Method}`];
+
+export function unary<Service extends ServiceName, Method extends string, Request, Answer, Input>(
   service: Service,
-  method: string,
+  method: Method,
   declaration: NoInfer<
-    MethodDeclaration<Request, Answer> & CallRules<Request, Input> & Completed<Request, Input>
+    MethodDeclaration<Request, Answer> &
+      CallRules<Request, Input> &
+      Completed<Request, Input> &
+      Coded<"request", Request, TypesOf<Service, Method>[0]> &
+      Coded<"answer", Answer, TypesOf<Service, Method>[1]>
   >,
 ): Rpc<Service, Request, Answer, Input> {
   const row = methodRow<Request, Answer>(SERVICES[service], method, declaration);
@@ -239,8 +254,8 @@ export function methodRow<Request, Answer>(
   const { role, scope, ownerMay, limitTo, isRoutine, parts } = declaration;
   const { retry = "read", admission = "other", masks } = declaration;
   const { answerType, path, requestType, streamsAnswers } = protoMethod(service, method);
-  const request = serializer(requestType, declaration.request);
-  const answer = serializer(answerType, declaration.answer);
+  const request = serializer(requestType, declaration.request ?? described<Request>());
+  const answer = serializer(answerType, declaration.answer ?? described<Answer>());
   return {
     path,
     kind: streamsAnswers ? "serverStream" : "unary",

@@ -10,6 +10,7 @@
 import { Metadata, status } from "@grpc/grpc-js";
 import { isError } from "../base/result.ts";
 import { ERROR_DOMAIN, isReason, type Reason, reasonRow } from "./errors.ts";
+import type { Descriptor } from "./generated/messages.ts";
 import { type Codec, Flaw, mapped, optional, tolerant } from "./protobuf/codec.ts";
 import {
   inferred,
@@ -23,7 +24,7 @@ import {
 import { bytes, string, varint } from "./protobuf/scalars.ts";
 import { ProtoType } from "./protobuf/schema.ts";
 import { refusal as refuse } from "./refusal.ts";
-import { type Descriptor, descriptor, type Refusal } from "./rpcs/records.ts";
+import { descriptor, type Refusal } from "./rpcs/records.ts";
 
 export const DETAILS_KEY = "grpc-status-details-bin";
 

@@ -12,7 +12,7 @@ import type {
   OutgoingCopy,
   SpanDrop,
   StoredData,
-} from "../../../src/common/wire/streams/heartbeat-store.ts";
+} from "../../../src/common/wire/generated/messages.ts";
 import type { HeartbeatNode, HeartbeatNodePorts, HeldRange } from "../heartbeat-node.ts";
 import type { CopyingStore, Place, Row } from "./store.ts";
 

@@ -16,7 +16,7 @@ import {
   spanContains,
   spansOverlap,
 } from "../../../src/common/base/span.ts";
-import type { StoredData } from "../../../src/common/wire/streams/heartbeat-store.ts";
+import type { StoredData } from "../../../src/common/wire/generated/messages.ts";
 
 /** A span of one keyspace. Keyspaces of one name differ in their floors. */
 export interface Place {

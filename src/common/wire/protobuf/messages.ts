@@ -7,8 +7,8 @@ import { compile } from "../../base/compile.ts";
 import { type Codec, type Field, Flaw, mapped, tagOf, toSnakeCase } from "./codec.ts";
 import { rejectType, thrownWithin } from "./mistyped.ts";
 import { LENGTH_DELIMITED, MALFORMED, Reader, VARINT } from "./reader.ts";
-import { type Bounds, string, uint32, UINT32_MAX } from "./scalars.ts";
-import type { ProtoField, ProtoType } from "./schema.ts";
+import { string, uint32, UINT32_MAX } from "./scalars.ts";
+import type { Bounds, ProtoField, ProtoType } from "./schema.ts";
 import { WRITER, type Writer } from "./writer.ts";
 
 /** One codec per field, under the field's name in camelCase. */
@@ -39,7 +39,7 @@ export function message<T extends object>(
 export const inferred: <T extends object>(fields: Fields<T>) => Codec<T> = message;
 
 /** Some fields of a message. The others are skipped. */
-export function partOf<T extends object>(
+export function partOf<T>(
   fields: NoInfer<Fields<T>>,
   check?: NoInfer<(value: T) => Flaw | undefined>,
 ): Codec<T> {
@@ -86,7 +86,7 @@ function bodyOf<T>(type: ProtoType, codecs: Fields<T>): Body<T> {
     const field = defined(found, `${type.fullName} has a field ${name}`);
     const { number } = field;
     const rivals =
-      oneofs.find((all) => all.includes(number))?.filter((one) => one !== number) ?? [];
+      oneofs.find(([, all]) => all.includes(number))?.[1].filter((one) => one !== number) ?? [];
     const merges = field.type === "TYPE_MESSAGE" && !field.isRepeated;
     return { name, number, rivals, merges, f: `f${at}`, v: `v${at}`, bound: codec(field) };
   });
@@ -256,7 +256,7 @@ export interface Serializer<T> {
 /** Binds and compiles the codec when it is first used, because a process uses few of them. */
 export function serializer<T>(type: ProtoType, codec: Codec<T>): Serializer<T> {
   const { fullName, name } = type;
-  const shape = { number: OUTERMOST, type: "TYPE_MESSAGE", isRepeated: false };
+  const shape = { number: OUTERMOST, type: "TYPE_MESSAGE", isRepeated: false, rules: {} };
   const outermost: ProtoField = { name, fullName, ...shape, target: () => type };
   let bound: Field<T> | undefined;
   return {

@@ -8,14 +8,9 @@ import { type Bytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Codec, type Field, Flaw, mapped, optional, refined, tagOf } from "./codec.ts";
 import { booleanOf, isBlank, rejectType } from "./mistyped.ts";
 import { LENGTH_DELIMITED, MALFORMED, VARINT } from "./reader.ts";
-import type { ProtoField } from "./schema.ts";
+import type { Bounds, ProtoField } from "./schema.ts";
 import type { Writer } from "./writer.ts";
 import { maskCutPasswords, maskPasswords } from "../../base/text/passwords.ts";
-
-export interface Bounds {
-  readonly min?: number;
-  readonly max?: number;
-}
 
 /** Never a value of ours: "none" in some fields, and rejected in all others. */
 export const UINT32_MAX: number = 2 ** 32 - 1;

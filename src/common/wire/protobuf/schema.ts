@@ -4,7 +4,53 @@
  */
 
 import { defined } from "../../base/assert.ts";
-import { type DeclaredType, SERVICE_METHODS, TYPES } from "../precomputed/declarations.ts";
+import * as tables from "../generated/tables.ts";
+
+export interface Bounds {
+  readonly min?: number;
+  readonly max?: number;
+}
+
+/** What the brackets beside a field say. */
+export interface FieldRules {
+  /** The codec that lets the value be undefined. */
+  readonly absence?: "optional" | "present";
+  readonly format?: string;
+  readonly choices?: readonly string[];
+  /** Of a number, or of the length of a text or of bytes. */
+  readonly bounds?: Bounds;
+  /** Of the items of a list. */
+  readonly count?: Bounds;
+  readonly isRepeated?: true;
+}
+
+/** The type is a scalar's, such as "uint64", or a key of TYPES. */
+type DeclaredField = readonly [name: string, number: number, type: string, rules?: FieldRules];
+
+export type Oneof = readonly [name: string, numbers: readonly number[]];
+
+/** A message has fields, and an enum has values. */
+interface DeclaredType {
+  readonly fields?: readonly DeclaredField[];
+  readonly oneofs?: readonly Oneof[];
+  readonly isChecked?: true;
+  readonly isMapEntry?: true;
+  readonly values?: Readonly<Record<string, number>>;
+  readonly words?: Readonly<Record<string, string>>;
+  readonly zeroMeans?: string;
+}
+
+interface DeclaredMethod {
+  readonly request: string;
+  readonly answer: string;
+  readonly streamsRequests: boolean;
+  readonly streamsAnswers: boolean;
+}
+
+type ByName<T> = Readonly<Record<string, T>>;
+
+const TYPES = tables.TYPES as ByName<DeclaredType>;
+const SERVICE_METHODS = tables.SERVICE_METHODS as ByName<ByName<DeclaredMethod>>;
 
 export interface ProtoField {
   /** In camelCase. */
@@ -15,6 +61,9 @@ export interface ProtoField {
   /** Such as "TYPE_UINT64". */
   readonly type: string;
   readonly isRepeated: boolean;
+  /** Of a map, which is a list of entries on the wire. */
+  readonly mapValue?: ProtoField | undefined;
+  readonly rules: FieldRules;
   /** The message or enum that the field holds. */
   readonly target: () => ProtoType;
 }
@@ -36,19 +85,35 @@ export class ProtoType {
 
   /** In the order of the proto file. */
   get fields(): readonly ProtoField[] {
-    return (this.#declared.fields ?? []).map(([name, number, type, isRepeated = false]) => ({
+    return (this.#declared.fields ?? []).map(([name, number, type, rules = {}]) => ({
       name,
       fullName: `${this.fullName}.${name}`,
       number,
       type: kindOf(type),
-      isRepeated,
+      isRepeated: rules.isRepeated === true,
+      mapValue: TYPES[type]?.isMapEntry && new ProtoType(type).fields[1],
+      rules,
       target: () => new ProtoType(type),
     }));
   }
 
-  /** The field numbers in each oneof. */
-  get oneofs(): readonly (readonly number[])[] {
+  get oneofs(): readonly Oneof[] {
     return this.#declared.oneofs ?? [];
+  }
+
+  /** The message is invalid unless it passes a check of its fields together. */
+  get isChecked(): boolean {
+    return this.#declared.isChecked === true;
+  }
+
+  /** The names of an enum's values, by the words that stand for them in the program. */
+  get words(): ByName<string> {
+    return defined(this.#declared.words, `${this.fullName} is an enum`);
+  }
+
+  /** The word for an enum's value 0. */
+  get zeroMeans(): string | undefined {
+    return this.#declared.zeroMeans;
   }
 
   /** An enum's values by name. */

@@ -2,42 +2,24 @@
  * Ownership.GrantEach: independent grants of one range each, in one call (decision 0062).
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
+import type { Revision } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
-import { SINGLE_GRANTS_MAX } from "../limits.ts";
+import { described } from "../described.ts";
+import type {
+  GrantAnswer,
+  GrantEachRequest,
+  GrantOutcome,
+  Header,
+  ReceivedGrant,
+} from "../generated/messages.ts";
 import { Flaw, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, boolOrTrue, uint32, uint64 } from "../protobuf/scalars.ts";
+import { uint64 } from "../protobuf/scalars.ts";
 import { type CallPart, type Rpc, unary } from "../rpc.ts";
 import { streamedRefusalOr } from "../status-details.ts";
-import { type Header, header, name, reason } from "./common.ts";
-import {
-  grant,
-  type GrantAnswer,
-  type GrantItem,
-  grantItem,
-  type GrantOutcome,
-  grantOutcome,
-  type ReceivedGrant,
-} from "./grants.ts";
+import { header } from "./common.ts";
+import { grant, grantOutcome } from "./grants.ts";
 import type { Refusal } from "./records.ts";
-
-export interface SingleGrant {
-  /** With the request's other fields, this makes the grant's request id. */
-  readonly sequence: number;
-  readonly item: GrantItem;
-}
-
-export interface GrantEachRequest {
-  readonly clientId: string;
-  readonly seenRevision: Revision;
-  readonly acknowledgedBelow: number;
-  readonly group: GroupId;
-  readonly grants: readonly SingleGrant[];
-  readonly onlyUnowned: boolean;
-  readonly handOver: boolean;
-  readonly reason?: string | undefined;
-}
 
 /** With neither an outcome nor an error, the caller must repeat the grant by Ownership.Grant. */
 export interface SingleGrantResult {
@@ -64,22 +46,7 @@ export const grantEach: Rpc<"ownership", GrantEachRequest, GrantEachAnswer> = un
     group: (request) => request.group,
     onSplit: "byHandler",
     parts: { count: ({ grants }) => grants.length, list: asGrantCalls },
-    request: message(
-      {
-        clientId: name,
-        seenRevision: uint64(),
-        acknowledgedBelow: uint64(),
-        group: uint32({ min: 1 }),
-        grants: list(message<SingleGrant>({ sequence: uint64({ min: 1 }), item: grantItem }), {
-          min: 1,
-          max: SINGLE_GRANTS_MAX,
-        }),
-        onlyUnowned: boolOrTrue,
-        handOver: bool,
-        reason,
-      },
-      misplacedSequence,
-    ),
+    request: described({}, misplacedSequence),
     answer: message({
       header,
       results: list(

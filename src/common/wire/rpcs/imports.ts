@@ -4,33 +4,23 @@
  */
 
 import { type Bytes, compareBytes } from "../../base/bytes.ts";
+import { described } from "../described.ts";
+import { key, name } from "../formats.ts";
+import type {
+  AbortImportRequest,
+  CommitImportAnswer,
+  CommitImportRequest,
+  DefineRangesAnswer,
+  DefineRangesRequest,
+  HeaderAnswer,
+  ImportRow,
+  StageImportAnswer,
+  StageImportRequest,
+} from "../generated/messages.ts";
 import { BULK_BYTES_MAX, REPLICAS_MAX, SPLIT_KEYS_MAX } from "../limits.ts";
 import { type Codec, Flaw, optional, refined } from "../protobuf/codec.ts";
-import { list, message } from "../protobuf/messages.ts";
-import { bool, uint32, uint64 } from "../protobuf/scalars.ts";
+import { list } from "../protobuf/messages.ts";
 import { inKeyspace, type Rpc, unary } from "../rpc.ts";
-import {
-  type Header,
-  header,
-  type HeaderAnswer,
-  headerAnswer,
-  key,
-  name,
-  type RequestId,
-  requestId,
-} from "./common.ts";
-
-export interface DefineRangesRequest {
-  readonly requestId: RequestId;
-  readonly keyspace: string;
-  readonly splitKeys: readonly Bytes[];
-}
-
-export interface DefineRangesAnswer {
-  readonly header: Header;
-  readonly rangeCount: number;
-  readonly replayed: boolean;
-}
 
 export const splitKeys: Codec<readonly Bytes[]> = refined(
   list(key, { max: SPLIT_KEYS_MAX }),
@@ -51,8 +41,7 @@ export const defineRanges: Rpc<"keyspaces", DefineRangesRequest, DefineRangesAns
     retry: "requestId",
     group: (request) => request.keyspace,
     onSplit: "unaffected",
-    request: message({ requestId, keyspace: name, splitKeys }),
-    answer: message({ header, rangeCount: uint64(), replayed: bool }),
+    request: described({ splitKeys }),
   },
 );
 
@@ -63,33 +52,11 @@ const IMPORT_STEP = {
   group: (request: { readonly keyspace: string }) => request.keyspace,
 } as const;
 
-export interface ImportRow {
-  readonly startKey: Bytes;
-  readonly intendedNodeId: string | undefined;
-  /** The nodes that are to have the range's copies, the owner included. */
-  readonly intendedReplicas?: readonly string[] | undefined;
-}
-
-export interface StageImportRequest {
-  readonly keyspace: string;
-  readonly importId: string;
-  readonly part: number;
-  readonly rows: readonly ImportRow[];
-}
-
-export interface StageImportAnswer {
-  readonly header: Header;
-  readonly stagedRows: number;
-  readonly expiresInMs: number;
-}
-
 const replicaIds: Codec<readonly string[]> = refined(list(name, { max: REPLICAS_MAX }), (ids) =>
   new Set(ids).size === ids.length ? ids : new Flaw("names a node twice"),
 );
 
-const importRow: Codec<ImportRow> = message({
-  startKey: key,
-  intendedNodeId: optional(name),
+const importRow: Codec<ImportRow> = described({
   intendedReplicas: optional(replicaIds),
 });
 
@@ -99,25 +66,11 @@ export const stageImport: Rpc<"keyspaces", StageImportRequest, StageImportAnswer
   {
     ...IMPORT_STEP,
     onSplit: "unaffected",
-    request: message(
-      { keyspace: name, importId: name, part: uint32(), rows: list(importRow, { min: 1 }) },
-      ({ part, rows }) => rowsFlaw(part, rows)?.within("rows"),
+    request: described({ rows: list(importRow, { min: 1 }) }, ({ part, rows }) =>
+      rowsFlaw(part, rows)?.within("rows"),
     ),
-    answer: message({ header, stagedRows: uint64(), expiresInMs: uint64() }),
   },
 );
-
-export interface CommitImportRequest {
-  readonly keyspace: string;
-  readonly importId: string;
-  readonly rowCount: number;
-}
-
-export interface CommitImportAnswer {
-  readonly header: Header;
-  readonly rangeCount: number;
-  readonly grantedCount: number;
-}
 
 export const commitImport: Rpc<"keyspaces", CommitImportRequest, CommitImportAnswer> = unary(
   "keyspaces",
@@ -125,15 +78,8 @@ export const commitImport: Rpc<"keyspaces", CommitImportRequest, CommitImportAns
   {
     ...IMPORT_STEP,
     onSplit: "unaffected",
-    request: message({ keyspace: name, importId: name, rowCount: uint64({ min: 1 }) }),
-    answer: message({ header, rangeCount: uint64(), grantedCount: uint64() }),
   },
 );
-
-export interface AbortImportRequest {
-  readonly keyspace: string;
-  readonly importId: string;
-}
 
 export const abortImport: Rpc<"keyspaces", AbortImportRequest, HeaderAnswer> = unary(
   "keyspaces",
@@ -141,8 +87,6 @@ export const abortImport: Rpc<"keyspaces", AbortImportRequest, HeaderAnswer> = u
   {
     ...IMPORT_STEP,
     onSplit: "unaffected",
-    request: message({ keyspace: name, importId: name }),
-    answer: headerAnswer,
   },
 );
 

@@ -15,6 +15,16 @@ import {
   versionNeeded,
   withDefaultMinimum,
 } from "../../base/keyspace-settings.ts";
+import { described, requestId } from "../described.ts";
+import { labels, type Labels, name } from "../formats.ts";
+import type {
+  HashFunction,
+  Header,
+  ListKeyspacesRequest,
+  RequestId,
+  SpanInShard,
+  Staleness,
+} from "../generated/messages.ts";
 import {
   ITEMS_MAX,
   LEASE_MS_DEFAULT,
@@ -24,36 +34,20 @@ import {
   renewMsMax,
 } from "../limits.ts";
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
-import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
+import { type Fields, list, message, numbers } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Need, type Rpc, unary } from "../rpc.ts";
-import {
-  type Header,
-  header,
-  type Labels,
-  labels,
-  name,
-  type RequestId,
-  requestId,
-  spanOrWhole,
-} from "./common.ts";
+import { header } from "./common.ts";
 import { splitKeys } from "./imports.ts";
 import {
-  pageFields,
-  type PageRequest,
   type PartialAnswer,
-  type PartialRequest,
   pageRequest,
   pageToken,
-  type Staleness,
   staleness,
   unavailableGroups,
 } from "./reads.ts";
-import type { Span } from "../../base/span.ts";
 
 export type KeyspaceKind = "range" | "hash";
-
-export type HashFunction = "given" | "xxh64" | "murmur3-cassandra" | "crc16-redis";
 
 export type LeaseMode = "exclusive" | "affinity";
 
@@ -94,12 +88,6 @@ export interface KeyspaceRecord extends OptionalSettings {
   readonly spans?: readonly SpanInShard[] | undefined;
 }
 
-/** The part of a keyspace that one metadata shard holds. */
-export interface SpanInShard {
-  readonly span: Span;
-  readonly group: GroupId;
-}
-
 export const hashFunction: Codec<HashFunction | undefined> = optional(
   enumOf({
     given: "GIVEN",
@@ -109,7 +97,7 @@ export const hashFunction: Codec<HashFunction | undefined> = optional(
   }),
 );
 
-export const spanInShard: Codec<SpanInShard> = message({ span: spanOrWhole, group: uint32() });
+export const spanInShard: Codec<SpanInShard> = described();
 
 const settings: Fields<Pick<KeyspaceRecord, "kind" | "hashFunction" | "leaseMode" | "dataKind">> = {
   kind: enumOf({ range: "RANGE", hash: "HASH" }),
@@ -324,15 +312,6 @@ function withLeaseTerms<Request extends LeaseTerms>(request: Request): Request |
   return flaw ?? { ...request, renewIntervalMs };
 }
 
-export interface ListKeyspacesRequest extends PageRequest, PartialRequest {
-  /** Asks only for the settings, which need no shard. The records may then be `uncounted`. */
-  readonly skipCounts?: boolean | undefined;
-  /** Asks which of these names are gone. Routers ignore it. */
-  readonly checkNames?: readonly string[] | undefined;
-  /** Only these are wanted, at most 1,000. Routers of 0.6.0 list the others too. */
-  readonly names?: readonly string[] | undefined;
-}
-
 export interface ListKeyspacesAnswer extends PartialAnswer {
   readonly header: Header;
   readonly keyspaces: readonly KeyspaceRecord[];
@@ -366,13 +345,6 @@ export const listKeyspaces: Rpc<
   retry: "read",
   group: "root",
   onSplit: "byHandler",
-  request: partOf({
-    ...pageFields,
-    allowPartial: flag,
-    skipCounts: flag,
-    names: someNames,
-    checkNames: someNames,
-  }),
   answer: message({
     header,
     keyspaces: list(keyspaceRecord),

@@ -4,61 +4,24 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { type Span, WHOLE_SPAN } from "../../base/span.ts";
+import { WHOLE_SPAN } from "../../base/span.ts";
+import { described } from "../described.ts";
+import type {
+  Changes,
+  HandedOn,
+  Header,
+  Owner,
+  Snapshot,
+  WatchRequest,
+} from "../generated/messages.ts";
 import { RESUME_TOKEN_BYTES_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, bytes, enumOf, flag, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bytes, flag, uint32, uint64 } from "../protobuf/scalars.ts";
 import { serverStream, type StreamRpc } from "../rpc.ts";
-import { addresses, type Header, header, name, type Owner, owner, spanOrWhole } from "./common.ts";
-import { type RangeRecord, rangeRecord } from "./records.ts";
+import { addresses, header, owner } from "./common.ts";
 
-export interface WatchRequest {
-  readonly keyspace: string | undefined;
-  readonly span: Span;
-  readonly nodeId: string | undefined;
-  readonly resumeToken: Bytes | undefined;
-  readonly failIfCompacted: boolean;
-  readonly everyRevision: boolean;
-  readonly withAddresses: boolean;
-  readonly promptProgress: boolean;
-  readonly ownerIncarnation?: number | undefined;
-  readonly group?: GroupId | undefined;
-  readonly severalShards?: boolean | undefined;
-  readonly sparseProgress?: boolean | undefined;
-}
-
-export type Cause =
-  | "keyspaceCreated"
-  | "rangesDefined"
-  | "imported"
-  | "granted"
-  | "grantedNow"
-  | "released"
-  | "expired"
-  | "successorSet"
-  | "successorLifted"
-  | "accepted"
-  | "restarted"
-  | "reOnboarded"
-  | "split"
-  | "merged"
-  | "boundsWished";
-
-export interface RangeChange {
-  readonly before: RangeRecord | undefined;
-  readonly after: RangeRecord | undefined;
-  readonly cause: Cause;
-  /** With `ownerIncarnation`, on a grant: the epoch of the owner that released it to this node. */
-  readonly releasedEpoch?: number | undefined;
-}
-
-export interface RevisionChanges {
-  /** undefined: of one revision. Otherwise of all above this one: each range has one change. */
-  readonly coalescedAfter: Revision | undefined;
-  readonly revision: Revision;
-  readonly changes: readonly RangeChange[];
-}
+export type { RangeChange } from "../generated/messages.ts";
 
 /** Where one incarnation of a storage node is reached. */
 export interface NodeAddresses {
@@ -71,28 +34,6 @@ export interface NodeAddresses {
 export interface ToldAddresses extends NodeAddresses {
   /** Whose revision it is. `client.watch()` sets it if that is not the frame's own shard. */
   readonly group?: GroupId;
-}
-
-/** A span that a shard split took from the frame's shard. Its ranges themselves are unchanged. */
-export interface HandedOn {
-  readonly keyspace: string;
-  readonly span: Span;
-  /** The new shard. */
-  readonly group: GroupId;
-  /** The former shard no longer holds the span from this revision on. */
-  readonly revision: Revision;
-}
-
-interface Snapshot {
-  readonly ranges: readonly RangeRecord[];
-  readonly first: boolean;
-  readonly last: boolean;
-  readonly afterCompaction: boolean;
-}
-
-interface Changes {
-  readonly revisions: readonly RevisionChanges[];
-  readonly continues: boolean;
 }
 
 export type WatchFrame = {
@@ -121,55 +62,11 @@ export type WatchFrame = {
 
 const resumeToken = optional(bytes(RESUME_TOKEN_BYTES_MAX));
 
-export const watchRequest: Codec<WatchRequest> = message(
-  {
-    keyspace: optional(name),
-    span: spanOrWhole,
-    nodeId: optional(name),
-    resumeToken,
-    failIfCompacted: bool,
-    everyRevision: bool,
-    withAddresses: bool,
-    promptProgress: bool,
-    ownerIncarnation: optional(uint64()),
-    group: optional(uint32()),
-    severalShards: flag,
-    sparseProgress: flag,
-  },
-  (request) =>
-    request.span !== WHOLE_SPAN && request.keyspace === undefined
-      ? new Flaw("is empty; a span needs a keyspace", "keyspace")
-      : undefined,
+export const watchRequest: Codec<WatchRequest> = described({}, (request) =>
+  request.span !== WHOLE_SPAN && request.keyspace === undefined
+    ? new Flaw("is empty; a span needs a keyspace", "keyspace")
+    : undefined,
 );
-
-const rangeChange: Codec<RangeChange> = message({
-  before: optional(rangeRecord),
-  after: optional(rangeRecord),
-  cause: enumOf({
-    keyspaceCreated: "KEYSPACE_CREATED",
-    rangesDefined: "RANGES_DEFINED",
-    imported: "IMPORTED",
-    granted: "GRANTED",
-    grantedNow: "GRANTED_NOW",
-    released: "RELEASED",
-    expired: "EXPIRED",
-    successorSet: "SUCCESSOR_SET",
-    successorLifted: "SUCCESSOR_LIFTED",
-    accepted: "ACCEPTED",
-    restarted: "RESTARTED",
-    reOnboarded: "RE_ONBOARDED",
-    split: "SPLIT",
-    merged: "MERGED",
-    boundsWished: "BOUNDS_WISHED",
-  }),
-  releasedEpoch: optional(uint64()),
-});
-
-const revisionChanges: Codec<RevisionChanges> = message({
-  revision: uint64({ min: 1 }),
-  changes: list(rangeChange),
-  coalescedAfter: optional(uint64()),
-});
 
 interface FrameFields {
   readonly header: Header;
@@ -184,20 +81,13 @@ interface FrameFields {
   readonly nextFrameMs: number | undefined;
 }
 
-const handedOn: Codec<HandedOn> = message({
-  keyspace: name,
-  span: spanOrWhole,
-  group: uint32({ min: 1 }),
-  revision: uint64({ min: 1 }),
-});
+const handedOn: Codec<HandedOn> = described();
 
 const frameFields: Codec<FrameFields> = message({
   header,
   resumeToken,
-  snapshot: present(
-    message({ ranges: list(rangeRecord), first: bool, last: bool, afterCompaction: bool }),
-  ),
-  changes: present(message({ revisions: list(revisionChanges), continues: bool })),
+  snapshot: present(described()),
+  changes: present(described()),
   progress: present(message({})),
   addresses: optional(list(message({ owner, addresses, revision: uint64({ min: 1 }) }))),
   moreAddresses: flag,

@@ -7,8 +7,8 @@
 import type { ServerId } from "../../../common/base/brands.ts";
 import type { RevocationSource } from "../../../common/tls/revoked-peer.ts";
 import { type Revocable, revokingEntries } from "../../../common/tls/revocations.ts";
+import { KNOWN_DIGESTS_MAX } from "../../../common/wire/limits.ts";
 import type { RevocationsAnswer } from "../../../common/wire/api.ts";
-import { KNOWN_DIGESTS_MAX } from "../../../common/wire/rpcs/cluster/revocations.ts";
 import { CoordinationError } from "../errors.ts";
 import type { Clock, Timers } from "../ports.ts";
 import type { ClientCluster } from "../requests.ts";

@@ -6,9 +6,9 @@
 import type { Epoch } from "../../../common/base/brands.ts";
 import { isTrialCluster } from "../../../common/base/trial-cluster.ts";
 import type * as api from "../../../common/wire/api.ts";
-import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import { GENERATIONS_KEPT, ITEMS_MAX } from "../../../common/wire/limits.ts";
 import type { RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
-import { GENERATIONS_KEPT, knowsOtherRestore } from "../../../common/wire/rpcs/cluster/lineage.ts";
+import { knowsOtherRestore } from "../../../common/wire/rpcs/cluster/lineage.ts";
 import { localError } from "../../client/errors.ts";
 import { type Issuer, noteGenerationId } from "./generation-ids.ts";
 import type { LineageRecord } from "./lineage-record.ts";

@@ -5,17 +5,12 @@ import { status } from "@grpc/grpc-js";
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { failed, ok } from "../../../../src/common/base/result.ts";
-import { REQUEST_BYTES_MAX } from "../../../../src/common/wire/limits.ts";
+import { REQUEST_BYTES_MAX, TICKETS_MAX } from "../../../../src/common/wire/limits.ts";
 import { methodRows, publicServices } from "../../../../src/common/wire/methods.ts";
 import { protoMethodsOf } from "../../../../src/common/wire/protobuf/schema.ts";
 import { refusal } from "../../../../src/common/wire/refusal.ts";
 import type { MethodRow } from "../../../../src/common/wire/rpc.ts";
-import {
-  type Beat,
-  BELL,
-  HEARTBEAT,
-  TICKETS_MAX,
-} from "../../../../src/common/wire/streams/heartbeat.ts";
+import { type Beat, BELL, HEARTBEAT } from "../../../../src/common/wire/streams/heartbeat.ts";
 import { LOOKUP_STREAM } from "../../../../src/common/wire/streams/lookup-stream.ts";
 import { MUTATION_STREAM } from "../../../../src/common/wire/streams/mutation-stream.ts";
 import { WATCH_MANY } from "../../../../src/common/wire/streams/watch-many.ts";

@@ -3,7 +3,7 @@
 import { REVISION_INDEX_LIMIT } from "../../../../src/common/base/brands.ts";
 import { bytesToHex } from "../../../../src/common/base/bytes.ts";
 import type { Beat, BeatAnswer } from "../../../../src/common/wire/streams/heartbeat.ts";
-import type { NodeActivity } from "../../../../src/common/wire/streams/heartbeat-store.ts";
+import type { NodeActivity } from "../../../../src/common/wire/generated/messages.ts";
 import {
   decodeToken,
   type Token,

@@ -4,21 +4,8 @@
  */
 
 import { createHmac } from "node:crypto";
-import { NAME_CHARS_MAX } from "../../limits.ts";
-import { list, message } from "../../protobuf/messages.ts";
-import { text } from "../../protobuf/scalars.ts";
+import type { CallerSecretAnswer, GetCallerSecretRequest } from "../../generated/messages.ts";
 import { type Rpc, unary } from "../../rpc.ts";
-import { header, type HeaderAnswer, name } from "../common.ts";
-
-export type GetCallerSecretRequest = Readonly<Record<never, never>>;
-
-export interface CallerSecretAnswer extends HeaderAnswer {
-  /** Empty below cluster version 8, and for a caller that is limited to keyspaces. */
-  readonly secret: string;
-  readonly keyspaces: readonly { readonly keyspace: string; readonly secret: string }[];
-}
-
-const secret = text({ max: NAME_CHARS_MAX });
 
 export const getCallerSecret: Rpc<"directory", GetCallerSecretRequest, CallerSecretAnswer> = unary(
   "directory",
@@ -40,8 +27,6 @@ export const getCallerSecret: Rpc<"directory", GetCallerSecretRequest, CallerSec
     group: "any",
     onSplit: "unaffected",
     ignoresLag: true,
-    request: message({}),
-    answer: message({ header, secret, keyspaces: list(message({ keyspace: name, secret })) }),
   },
 );
 

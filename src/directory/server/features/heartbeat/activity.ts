@@ -22,10 +22,7 @@ import { UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";
 import { positionProblem } from "../../../../common/keys/position-check.ts";
 import { reportLoad as REPORT_LOAD } from "../../../../common/wire/rpcs/load.ts";
 import type { Beat } from "../../../../common/wire/streams/heartbeat.ts";
-import type {
-  NodeActivity,
-  RangeActivity,
-} from "../../../../common/wire/streams/heartbeat-store.ts";
+import type { NodeActivity, RangeActivity } from "../../../../common/wire/generated/messages.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import { epochCodec, type Owner, ownerCodec } from "../../../machine/shard/types.ts";
 import { shardOf } from "../../groups/cluster-groups.ts";

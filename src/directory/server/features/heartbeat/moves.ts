@@ -16,7 +16,7 @@ import {
 } from "../../../../common/base/codec.ts";
 import type { Span } from "../../../../common/base/span.ts";
 import type { CopyReport } from "../../../../common/wire/api.ts";
-import type { CopyStatus } from "../../../../common/wire/streams/heartbeat-store.ts";
+import type { CopyStatus } from "../../../../common/wire/generated/messages.ts";
 import { liveMover, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover, movesOwner } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";

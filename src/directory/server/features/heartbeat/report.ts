@@ -20,7 +20,7 @@ import {
 import type { Span } from "../../../../common/base/span.ts";
 import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../../common/base/time/lease-timing.ts";
 import type { OwnedRange, RangeUpdate } from "../../../../common/wire/streams/heartbeat.ts";
-import type { OutgoingCopy, SpanDrop } from "../../../../common/wire/streams/heartbeat-store.ts";
+import type { OutgoingCopy, SpanDrop } from "../../../../common/wire/generated/messages.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import { epochCodec } from "../../../machine/shard/types.ts";
 import { type ListedCopy, listedCopyCodec, type ListedDrop, listedDropCodec } from "./moves.ts";

@@ -11,7 +11,7 @@ import type { KeyEpoch } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { KEY_EPOCHS_MAX } from "../../../../common/wire/limits.ts";
 import type { Beat, BeatAnswer } from "../../../../common/wire/streams/heartbeat.ts";
-import type { StoredData, StoredSpan } from "../../../../common/wire/streams/heartbeat-store.ts";
+import type { StoredData, StoredSpan } from "../../../../common/wire/generated/messages.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import type { Agent } from "./membership.ts";
 import { RETRY_MS } from "./shard-schedule.ts";

@@ -11,7 +11,7 @@ import type { ApiServices, CallContext } from "../../../../common/wire/api-servi
 import { ITEMS_MAX, KEY_EPOCHS_MAX } from "../../../../common/wire/limits.ts";
 import type { EpochMark } from "../../../../common/wire/rpcs/cluster/backups.ts";
 import { NO_DATA_UUID, type NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
-import type { StoredData, StoredSpan } from "../../../../common/wire/streams/heartbeat-store.ts";
+import type { StoredData, StoredSpan } from "../../../../common/wire/generated/messages.ts";
 import type { Answered } from "../../peers/methods.ts";
 
 export const STORED_WANTED = "the server is waiting for the list of this node's stored spans";

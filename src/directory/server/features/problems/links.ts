@@ -9,12 +9,12 @@ import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { REPORT_EVERY_MS } from "../../../../common/base/usage.ts";
 import type { Identity } from "../../../../common/tls/identity.ts";
+import { LINKS_MAX } from "../../../../common/wire/limits.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import {
   KEY_RULES_REPORT_MS,
   LINK_REPORT_MS,
-  LINKS_MAX,
 } from "../../../../common/wire/rpcs/cluster/problems.ts";
 import type { LoadWindows } from "../../../balancer/observe/load/windows.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";

@@ -6,10 +6,10 @@
 import { bytesEqual } from "../../../../common/base/bytes.ts";
 import { failed } from "../../../../common/base/result.ts";
 import { TOKEN_KEY_BYTES } from "../../../../common/keys/token.ts";
+import { LINEARIZABLE } from "../../../../common/wire/formats.ts";
 import type { LookupBatchRequest, LookupRequest } from "../../../../common/wire/api.ts";
 import type { ApiServices, Unary } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
-import { LINEARIZABLE } from "../../../../common/wire/rpcs/reads.ts";
 import type { ApiRoute } from "./routes.ts";
 
 type Service = Unary<unknown, unknown>;

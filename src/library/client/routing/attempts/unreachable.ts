@@ -6,8 +6,9 @@
  */
 
 import type { GroupId } from "../../../../common/base/brands.ts";
+import { LINKS_MAX } from "../../../../common/wire/limits.ts";
 import type { Link, Suspect } from "../../../../common/wire/api.ts";
-import { LINK_REPORT_MS, LINKS_MAX } from "../../../../common/wire/rpcs/cluster/problems.ts";
+import { LINK_REPORT_MS } from "../../../../common/wire/rpcs/cluster/problems.ts";
 import { CoordinationError } from "../../errors.ts";
 import { Waker } from "../../wait.ts";
 import type { Knowledge } from "../knowledge.ts";
