@@ -47,7 +47,7 @@ function tables(protos) {
     });
     types[fullName] = {
       fields: rows,
-      oneofs: oneofs.length === 0 ? undefined : oneofs.map(({ name, numbers }) => [name, numbers]),
+      oneofs: oneofs.length === 0 ? undefined : oneofs.map((one) => [one.property, one.numbers]),
       isChecked: rules.includes("checked") || undefined,
     };
   }
@@ -118,6 +118,7 @@ function generate(folder) {
   fs.mkdirSync(folder, { recursive: true });
   write("messages", messageTypes(protos));
   write("tables", tables(protos));
+  write("reasons", constant("REASON_COMMENTS", protos.get("cadastre.v1.Reason").comments));
   write("descriptors", descriptors(protos));
   for (const file of protoFiles().filter((name) => PLAIN_FILES.test(name))) {
     write(path.basename(file, ".proto"), plainTypes(file, path.join(folder, "parts")));

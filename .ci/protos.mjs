@@ -61,7 +61,7 @@ function remarksIn(file) {
 const REMARKS = new Map(protoFiles().flatMap(remarksIn));
 
 const nameOf = (declared) => declared.fullName.slice(1);
-const camelCase = (name) => name.replaceAll(/_(.)/g, (_, next) => next.toUpperCase());
+const camelCase = (name) => name.replaceAll(/(?<=.)_(.)/g, (_, next) => next.toUpperCase());
 
 function boundOf(text, where) {
   if (text === "") return undefined;
@@ -96,14 +96,16 @@ function fieldOf(field) {
 /** A value's word is its name in camelCase, unless a rule gives another. Zero has none. */
 function enumOf(declared) {
   const words = {};
+  const comments = {};
   let zeroMeans;
   for (const [name, number] of Object.entries(declared.values)) {
-    const given = REMARKS.get(`${nameOf(declared)}.${name}`).words;
+    const { comment, words: given } = REMARKS.get(`${nameOf(declared)}.${name}`);
+    comments[name] = comment.join(" ");
     const word = given.find((one) => one !== "default") ?? camelCase(name.toLowerCase());
     if (number !== 0 || given.length > 0) words[word] = name;
     if (given.includes("default")) zeroMeans = word;
   }
-  return { values: { ...declared.values }, words, zeroMeans };
+  return { values: { ...declared.values }, words, zeroMeans, comments };
 }
 
 function methodOf(method) {
@@ -122,7 +124,11 @@ export function readProtos() {
     const add = (body) => all.set(nameOf(declared), { file, comment, rules, ...body });
     if (declared.fieldsArray) {
       const oneofs = declared.oneofsArray.map(({ name, oneof }) => {
-        return { name, numbers: oneof.map((member) => declared.fields[member].id) };
+        return {
+          name,
+          property: camelCase(name),
+          numbers: oneof.map((member) => declared.fields[member].id),
+        };
       });
       add({ fields: declared.fieldsArray.map(fieldOf), oneofs });
     } else if (declared.values) add(enumOf(declared));
@@ -131,7 +137,6 @@ export function readProtos() {
     }
     declared.nestedArray?.forEach(visit);
   };
-  // By their paths, or the loader would take its own copies of Google's files.
   const options = { keepCase: true, includeDirs: [PROTO_FOLDER] };
   visit(loadProtosWithOptionsSync(protoFiles(), options));
   return all;

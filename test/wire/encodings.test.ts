@@ -2,6 +2,7 @@
 // encodings of one message, and each must be read as the same value. protobufjs does not merge a
 // message field that occurs twice, so it supplies the schema, the values and the bytes of each
 // field, and this file arranges those fields in the ways that the encoding guide allows.
+import { readFileSync } from "node:fs";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
@@ -10,7 +11,6 @@ import { BELL, HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
 import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
 import { methodRows, METHODS } from "../../src/common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
-import { PROTO_TEXTS } from "../../src/common/wire/precomputed/proto-texts.ts";
 import {
   FORWARDED_ANSWERS,
   FORWARDED_COMMANDS,
@@ -25,6 +25,7 @@ import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
 import { there } from "../there.ts";
 import { samplesOf } from "./arbitraries/arbitraries.ts";
 import { envelopeOf, MESSAGES } from "./arbitraries/peer-arbitraries.ts";
+import { PROTO_FILES, PROTO_FOLDER } from "./loaded.ts";
 
 type Plain = Readonly<Record<string, unknown>>;
 /** Returns a whole number below `bound`. */
@@ -32,7 +33,7 @@ type Draw = (bound: number) => number;
 type Samples = fc.Arbitrary<unknown>;
 
 const ROOT = new protobuf.Root();
-for (const text of Object.values(PROTO_TEXTS)) protobuf.parse(text, ROOT);
+for (const file of PROTO_FILES) protobuf.parse(readFileSync(PROTO_FOLDER + file, "utf8"), ROOT);
 ROOT.resolveAll();
 
 function framed(fieldNumber: number, parts: readonly Uint8Array[]): Uint8Array {

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { GRPC_STATUS, isReason, REASONS } from "../../src/common/wire/errors.ts";
-import { loadProto } from "../../src/common/wire/load.ts";
 import { readReasonTexts } from "../../src/common/wire/errors/texts.ts";
+import { PUBLIC_PROTOS } from "./loaded.ts";
 
 interface EnumType {
   readonly type: { readonly value: readonly { readonly name: string }[] };
 }
 
 test("the reasons of errors.proto and those of the table are the same", () => {
-  const loaded = loadProto("cadastre/v1/errors.proto")["cadastre.v1.Reason"];
+  const loaded = PUBLIC_PROTOS["cadastre.v1.Reason"];
   const names = (loaded as unknown as EnumType).type.value.map(({ name }) => name);
   const inTable = ["REASON_UNSPECIFIED", ...Object.keys(REASONS)];
   expect(new Set(names)).toEqual(new Set(inTable));

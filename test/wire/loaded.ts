@@ -1,12 +1,23 @@
-/** The public proto files as @grpc/proto-loader reads them, to check our codecs against. */
+/** The proto files as @grpc/proto-loader reads them, to check our codecs against. */
 
-import type { MessageTypeDefinition, PackageDefinition } from "@grpc/proto-loader";
-import { loadProto } from "../../src/common/wire/load.ts";
-import type { Serializer } from "../../src/common/wire/plain.ts";
-import { PUBLIC_PROTO_FILES } from "../../src/common/wire/public-protos.ts";
+import { readdirSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { loadSync, type MessageTypeDefinition, type PackageDefinition } from "@grpc/proto-loader";
+import type { PlainSerializer as Serializer } from "../../src/common/wire/protobuf/plain.ts";
 import { there } from "../there.ts";
 
-export const PUBLIC_PROTOS: PackageDefinition = loadProto(...PUBLIC_PROTO_FILES);
+export const PROTO_FOLDER = fileURLToPath(new URL("../../proto/", import.meta.url));
+export const PROTO_FILES = readdirSync(PROTO_FOLDER, { recursive: true, encoding: "utf8" }).filter(
+  (name) => name.endsWith(".proto"),
+);
+
+/** With these, the loader's plain objects are like ours. */
+export const LOADER_OPTIONS = { longs: String, enums: String, defaults: true, oneofs: true };
+
+export const PUBLIC_PROTOS: PackageDefinition = loadSync(PROTO_FILES, {
+  ...LOADER_OPTIONS,
+  includeDirs: [PROTO_FOLDER],
+});
 
 /** The loader's serializer of a message; the caller names its plain forms. */
 export function messageIn<In extends object, Out extends object>(

@@ -5,14 +5,11 @@
 
 import {
   credentials,
-  loadPackageDefinition,
+  makeClientConstructor,
   type requestCallback,
   Server,
   ServerCredentials,
 } from "@grpc/grpc-js";
-import { loadSync } from "@grpc/proto-loader";
-import { fileURLToPath } from "node:url";
-import { PACKAGE_URL } from "../../common/package-root.ts";
 import {
   callNode,
   CHANNEL_OPTIONS,
@@ -38,21 +35,17 @@ import type {
   ProtoGrpcType,
   PutResponse__Output,
 } from "../../common/wire/generated/demo.ts";
+import { plainService } from "../../common/wire/protobuf/plain.ts";
 import type { PutAnswer, Write } from "./store.ts";
 
 const KEY_BYTES_MAX = 4 * 1024;
 const VALUE_BYTES_MAX = 64 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
-const loaded = loadPackageDefinition(
-  loadSync("cadastre/demo/v1/demo.proto", {
-    includeDirs: [fileURLToPath(new URL("proto", PACKAGE_URL))],
-    defaults: true,
-    // As numbers, 64 bits would be rounded before they are checked.
-    longs: String,
-  }),
-) as unknown as ProtoGrpcType;
-const { KeyValue } = loaded.cadastre.demo.v1;
+const KeyValue = makeClientConstructor(
+  plainService("cadastre.demo.v1.KeyValue"),
+  "KeyValue",
+) as unknown as ProtoGrpcType["cadastre"]["demo"]["v1"]["KeyValue"];
 
 /** What a request goes by: the mapping of a client, or the fence token of a storage node. */
 export interface Claim extends FenceToken {

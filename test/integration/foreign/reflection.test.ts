@@ -1,21 +1,14 @@
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { publicServices } from "../../../src/common/wire/methods.ts";
 import { DescriptorSet } from "../../../src/common/wire/standard/descriptor-set.ts";
-import {
-  parseProtoSource,
-  readProtoSources,
-} from "../../../src/common/wire/standard/proto-source.ts";
-import { publicDescriptors } from "../../../src/common/wire/standard/reflection.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { findPython, startScript } from "./python.ts";
 
 const PROTO = path.join(ROOT, "proto");
-const FIXTURES = path.join(ROOT, "test/fixtures/protos");
-const FIXTURE = "every-feature.proto";
 
 let python = "";
 const directory = freshFolder();
@@ -31,25 +24,18 @@ async function describe(set: DescriptorSet, folder: string): Promise<unknown> {
     await mkdir(path.dirname(file), { recursive: true });
     await writeFile(file, set.withImports(name)?.[0] ?? "");
   }
-  const args = ["describe", path.join(directory, folder), PROTO, FIXTURES];
+  const args = ["describe", path.join(directory, folder), PROTO];
   const [result] = await startScript(python, args).done;
   return result;
 }
 
 test("the descriptors of every public proto file are those that protoc makes", async () => {
-  const set = publicDescriptors();
+  const set = new DescriptorSet();
   expect(set.fileNames.length).toBeGreaterThan(10);
   expect(await describe(set, "public")).toEqual({
     files: set.fileNames.toSorted((a, b) => (a < b ? -1 : 1)),
     differences: [],
   });
-});
-
-test("so are those of a file with everything that we describe and do not use yet", async () => {
-  const text = await readFile(path.join(FIXTURES, FIXTURE), "utf8");
-  const fixture = parseProtoSource(FIXTURE, text);
-  const set = new DescriptorSet([...readProtoSources(fixture.imports), fixture]);
-  expect(await describe(set, "fixture")).toMatchObject({ differences: [] });
 });
 
 interface Seen {

@@ -4,10 +4,8 @@ import type {
   ServerReflectionRequest,
   ServerReflectionResponse__Output,
 } from "../../../src/common/wire/generated/reflection.ts";
-import { loadProto } from "../../../src/common/wire/load.ts";
-import { messageIn } from "../loaded.ts";
+import { messageIn, PUBLIC_PROTOS as loaded } from "../loaded.ts";
 import {
-  publicDescriptors,
   REFLECTION_PATHS,
   REFLECTION_REQUEST_BYTES_MAX,
   Reflector,
@@ -17,7 +15,6 @@ const NOT_FOUND = 5;
 const INVALID_ARGUMENT = 3;
 const UNIMPLEMENTED = 12;
 
-const loaded = loadProto("grpc/reflection/v1/reflection.proto");
 const requests = messageIn<ServerReflectionRequest, ServerReflectionRequest>(
   loaded,
   "grpc.reflection.v1.ServerReflectionRequest",
@@ -26,7 +23,7 @@ const answers = messageIn<object, ServerReflectionResponse__Output>(
   loaded,
   "grpc.reflection.v1.ServerReflectionResponse",
 );
-const reflector = new Reflector(publicDescriptors(), ["b.B", "a.A"]);
+const reflector = new Reflector(["b.B", "a.A"]);
 
 function ask(request: ServerReflectionRequest): ServerReflectionResponse__Output {
   return answers.deserialize(reflector.answer(requests.serialize(request)));

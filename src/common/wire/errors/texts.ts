@@ -1,12 +1,12 @@
 /**
  * What each reason says and what its client does about it, in the words of
- * proto/cadastre/v1/errors.proto, which is read when somebody asks. The top of that file tells the
- * form of its comments; a test holds every one of them against the table in ../errors.ts.
+ * proto/cadastre/v1/errors.proto. The top of that file tells the form of its comments; a test
+ * holds every one of them against the table in ../errors.ts.
  */
 
 import { assert } from "../../base/assert.ts";
 import { REASON_NAMES, type Reason } from "../errors.ts";
-import { protoText } from "../plain.ts";
+import { REASON_COMMENTS } from "../generated/reasons.ts";
 
 export interface ReasonText {
   /** The name of the gRPC status. */
@@ -17,16 +17,11 @@ export interface ReasonText {
   readonly client: string;
 }
 
-const COMMENTED_VALUE = /((?: +\/\/.*\n)+) +([A-Z_]+) = \d+;/g;
 const FORM = /^([A-Z_]+)(?:, with RetryInfo)?\. (.+) Client: (.+)$/;
 
 export function readReasonTexts(): ReadonlyMap<Reason, ReasonText> {
-  const proto = protoText("cadastre/v1/errors.proto");
-  const comments = new Map<string, string>();
-  for (const [, lines = "", name = ""] of proto.matchAll(COMMENTED_VALUE)) {
-    comments.set(name, lines.replaceAll(/\s*\/\/\s*/g, " ").trim());
-  }
-  return new Map(REASON_NAMES.map((name) => [name, textOf(name, comments.get(name) ?? "")]));
+  const comments = REASON_COMMENTS as Readonly<Record<string, string>>;
+  return new Map(REASON_NAMES.map((name) => [name, textOf(name, comments[name] ?? "")]));
 }
 
 function textOf(name: Reason, comment: string): ReasonText {

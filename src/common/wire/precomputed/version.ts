@@ -1,5 +1,6 @@
 /**
- * The package's version. The build replaces this module with its value.
+ * The package's version. The build replaces this module with its value (.ci/bundle.mjs), so a
+ * program that bundles the library needs no file beside it.
  */
 
 import { readFileSync } from "node:fs";

@@ -8,7 +8,7 @@ import { copyOfBytes, shortAscii } from "../../base/bytes.ts";
 export const VARINT = 0;
 export const LENGTH_DELIMITED = 2;
 const FIXED_64 = 1;
-const FIXED_32 = 5;
+export const FIXED_32 = 5;
 
 /** Up to here a loop is faster than a call into the runtime. */
 const SHORT_TEXT_BYTES = 64;

@@ -9,8 +9,6 @@ import { inferred, mapOf, message } from "../protobuf/messages.ts";
 import { enumOf, text } from "../protobuf/scalars.ts";
 import { type MethodRow, methodRow } from "../rpc.ts";
 
-export const HEALTH_PROTO_FILE = "grpc/health/v1/health.proto";
-
 /** A stream holds the name that it was asked for; the longest that exists has 32. */
 const SERVICE_CHARS_MAX = 256;
 

@@ -11,13 +11,10 @@ import type {
   ServerReflectionResponse,
   ServerReflectionResponse__Output,
 } from "../generated/reflection.ts";
-import type { Serializer } from "../plain.ts";
+import { plainMessage, type PlainSerializer } from "../protobuf/plain.ts";
 import { protoMethod } from "../protobuf/schema.ts";
-import { plainMessage, PUBLIC_PROTO_FILES, REFLECTION_PROTO_FILE } from "../public-protos.ts";
 import { DescriptorSet } from "./descriptor-set.ts";
-import { HEALTH_PROTO_FILE } from "./health.ts";
 
-const V1_ALPHA = "grpc/reflection/v1alpha/reflection.proto";
 const METHOD = "ServerReflectionInfo";
 
 /** Of a request. The longest name that is declared has a hundred. */
@@ -28,29 +25,18 @@ export const REFLECTION_PATHS: readonly string[] = ["v1", "v1alpha"].map(
   (version) => protoMethod(`grpc.reflection.${version}.ServerReflection`, METHOD).path,
 );
 
-/** The descriptors of everything that the public port serves or attaches to errors. */
-export function publicDescriptors(): DescriptorSet {
-  return DescriptorSet.of([
-    ...PUBLIC_PROTO_FILES,
-    HEALTH_PROTO_FILE,
-    REFLECTION_PROTO_FILE,
-    V1_ALPHA,
-  ]);
-}
-
 type Answer = Omit<ServerReflectionResponse, "validHost" | "originalRequest">;
 
 /** Answers requests from descriptors. `services` are the full names of those that are served. */
 export class Reflector {
-  readonly #descriptors: DescriptorSet;
+  readonly #descriptors = new DescriptorSet();
   readonly #services: readonly string[];
-  readonly #requests: Serializer<ServerReflectionRequest, ServerReflectionRequest__Output> =
+  readonly #requests: PlainSerializer<ServerReflectionRequest, ServerReflectionRequest__Output> =
     plainMessage("grpc.reflection.v1.ServerReflectionRequest");
-  readonly #answers: Serializer<ServerReflectionResponse, ServerReflectionResponse__Output> =
+  readonly #answers: PlainSerializer<ServerReflectionResponse, ServerReflectionResponse__Output> =
     plainMessage("grpc.reflection.v1.ServerReflectionResponse");
 
-  constructor(descriptors: DescriptorSet, services: readonly string[]) {
-    this.#descriptors = descriptors;
+  constructor(services: readonly string[]) {
     this.#services = services.toSorted((a, b) => (a < b ? -1 : 1));
   }
 
@@ -106,7 +92,7 @@ export class Reflector {
     return this.#file(file);
   }
 
-  /** There are no extensions: a file that declares one is refused when it is described. */
+  /** The proto files declare no extensions. */
   #fileOfExtension(asked: ServerReflectionRequest__Output["fileContainingExtension"]): Answer {
     const { containingType = "", extensionNumber = 0 } = asked ?? {};
     return error(status.NOT_FOUND, `no extension ${extensionNumber} of "${containingType}"`);

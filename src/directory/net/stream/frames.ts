@@ -1,7 +1,7 @@
 /**
  * The frames of Peer.Exchange as bytes. Batches go straight to and from the core's types, which
- * saves the loader's plain objects and decimal strings on every message. The few Hellos and
- * refusals go through the loader.
+ * saves plain objects and decimal strings on every message. The few Hellos and
+ * refusals are plain objects.
  */
 
 import type { ClientDuplexStream, ServerDuplexStream } from "@grpc/grpc-js";

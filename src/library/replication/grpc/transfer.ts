@@ -23,7 +23,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { thinOut } from "../../../common/base/collections/thin-out.ts";
-import { loadProtoWith } from "../../../common/wire/load.ts";
+import { plainService } from "../../../common/wire/protobuf/plain.ts";
 import { RedialingConnection } from "../../../common/channel/redialing-connection.ts";
 import { TlsAcceptor } from "../../../common/tls/acceptor.ts";
 import { channelCredentials, type Expected } from "../../../common/tls/dial.ts";
@@ -176,8 +176,7 @@ const askForTls: handleClientStreamingCall<Frame, Frame> = (_call, reply) =>
   reply({ code: status.PERMISSION_DENIED, details: TLS_REQUIRED });
 
 export function loadService(): ServiceDefinition {
-  const loaded = loadProtoWith({ defaults: true }, ["cadastre/transfer/v1/transfer.proto"]);
-  return loaded["cadastre.transfer.v1.Transfer"] as ServiceDefinition;
+  return plainService("cadastre.transfer.v1.Transfer");
 }
 
 export function expectedNode(nodeId: string): Expected {

@@ -9,11 +9,7 @@ import type { ServerStream, Unary } from "../../../../common/wire/api-services.t
 import { publicServices, serviceOfPath } from "../../../../common/wire/methods.ts";
 import type { MethodRow } from "../../../../common/wire/rpc.ts";
 import { HEALTH, type HealthApi } from "../../../../common/wire/standard/health.ts";
-import {
-  publicDescriptors,
-  REFLECTION_PATHS,
-  Reflector,
-} from "../../../../common/wire/standard/reflection.ts";
+import { REFLECTION_PATHS, Reflector } from "../../../../common/wire/standard/reflection.ts";
 import type { Admission } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
 import { bytesMethod } from "./bytes-method.ts";
@@ -72,7 +68,7 @@ function addReflection(server: Server, options: StandardServicesOptions): void {
     ...[HEALTH.check.path, ...REFLECTION_PATHS].map(serviceOfPath),
   ];
   let made: Reflector | undefined;
-  const reflector = (): Reflector => (made ??= new Reflector(publicDescriptors(), services));
+  const reflector = (): Reflector => (made ??= new Reflector(services));
   const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
   const handlers: UntypedServiceImplementation = {};
   for (const path of REFLECTION_PATHS) {

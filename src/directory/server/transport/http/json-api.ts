@@ -15,7 +15,7 @@ import {
 } from "../../../../common/wire/api-services.ts";
 import { CallScope } from "../../../../common/wire/call-scope.ts";
 import { DEADLINE_MS_DEFAULT } from "../../../../common/wire/limits.ts";
-import { plainMessage } from "../../../../common/wire/public-protos.ts";
+import { plainMessage } from "../../../../common/wire/protobuf/plain.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { guardedServices } from "../auth/guarded-services.ts";
 import type { CallerGuard } from "../auth/http-guard.ts";

@@ -3,7 +3,6 @@
  * strings, bytes are `{"utf8", "hex"}`, and what is absent is null.
  */
 
-import { defined } from "../../../../common/base/assert.ts";
 import { keyToJson } from "../../../../common/keys/text.ts";
 import type { ProtoField, ProtoType } from "../../../../common/wire/protobuf/schema.ts";
 
@@ -12,7 +11,7 @@ type Convert = (value: unknown) => unknown;
 
 const converters = new Map<string, (message: Plain) => Plain>();
 
-/** Takes a message as the proto loader decodes it. */
+/** Takes a message in its plain form. */
 export function messageToJson(type: ProtoType, message: object): Plain {
   let convert = converters.get(type.fullName);
   if (convert === undefined) {
@@ -31,7 +30,7 @@ export function messageToJson(type: ProtoType, message: object): Plain {
 }
 
 function fieldConverter(field: ProtoField): Convert {
-  const mapped = mapValueOf(field);
+  const mapped = field.mapValue;
   const one = valueConverter(mapped ?? field);
   if (mapped !== undefined) {
     return (map) =>
@@ -45,15 +44,6 @@ function valueConverter(field: ProtoField): Convert {
   if (field.type !== "TYPE_MESSAGE") return (value) => value;
   const type = field.target();
   return (message) => messageToJson(type, message as object);
-}
-
-/** The value field of a map, which descriptors show as a list of entries. */
-export function mapValueOf(field: ProtoField): ProtoField | undefined {
-  if (field.type !== "TYPE_MESSAGE" || !field.isRepeated) return undefined;
-  const entry = field.target();
-  const isNested = entry.fullName.toLowerCase().startsWith(field.fullName.toLowerCase());
-  const isMap = isNested && entry.fields.map(({ name }) => name).join() === "key,value";
-  return isMap ? defined(entry.fields[1], "a map's entry has a value") : undefined;
 }
 
 const BYTES_SCHEMA: Plain = {
@@ -72,7 +62,7 @@ export function messageSchema(type: ProtoType, schemas: Map<string, Plain>): Pla
 }
 
 function fieldSchema(field: ProtoField, schemas: Map<string, Plain>): Plain {
-  const mapped = mapValueOf(field);
+  const mapped = field.mapValue;
   const value = mapped ?? field;
   const one =
     value.type === "TYPE_MESSAGE" ? messageSchema(value.target(), schemas) : scalarSchema(value);

@@ -38,7 +38,7 @@ export function parametersOf(
   );
 }
 
-/** Returns the message as the proto loader takes it. */
+/** Returns the message in its plain form. */
 export function queryToMessage(
   parameters: ReadonlyMap<string, Parameter>,
   query: string,
