@@ -70,9 +70,3 @@ export function upgradeNeededText(
 export const COPIES_PROTOCOL = 2;
 /** Stands for the protocol of a node that copies with its store's own tool (law 53). */
 export const OWN_TOOL_PROTOCOL = 0;
-/** A node's store error begins so if the store works, but has lost data for good. */
-export const LOST_DATA = "it has lost data from the only copy of";
-/** It begins so if the node works, but much more slowly than its peers. */
-export const SLOW_NODE = "it is slow";
-/** It begins so if the store is another node's, whose id follows. */
-export const FOREIGN_STORE = "it belongs to the data directory of node";

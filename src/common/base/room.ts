@@ -28,9 +28,6 @@ export interface NodeRoom extends DiskSpace {
 /** A node lists at most this many refused copies, and keeps the largest. */
 export const REFUSED_COPIES_MAX = 128;
 
-/** A node's rejection of a copy begins so, and the reason of the aborted move contains it. */
-export const NO_ROOM = "no room for the copy";
-
 export const MIB: number = 1024 * 1024;
 
 /** A storage node's reserve is this share of its data. */

@@ -3,9 +3,9 @@
  * the console, the metrics and the alerts all show what {@link problemsOf} returns.
  */
 
-import { SLOW_NODE } from "../../common/base/cluster-version.ts";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { leadingCause } from "../../common/base/verdict.ts";
+import { faultIn } from "../../common/base/text/faults.ts";
 import type { Problem } from "../../common/wire/api.ts";
 import { NODE_WORDS, type NodeProblem } from "./words/nodes.ts";
 import { NOTICE_WORDS, type Notice } from "./words/notices.ts";
@@ -52,7 +52,7 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
   }
   const problems = [...merged.values()].map((finding) => {
     const { cause, count = 0, keyspace, kind, subject } = finding;
-    const isSlowNode = kind === "storeFails" && cause.startsWith(SLOW_NODE);
+    const isSlowNode = kind === "storeFails" && faultIn(cause) === "slowNode";
     const [severity, summary, usual] = (isSlowNode ? slowNode : WORDS[kind])(finding);
     const keyspaces = keyspace === undefined ? [] : [keyspace];
     const remedy = finding.remedy ?? usual;

@@ -124,12 +124,17 @@ export class CheckIns {
     } = this.#with;
     const group = this.#group;
     const reached = links.probe(this.#probes);
-    const trouble =
-      acceptance.foreignError ?? this.#with.storeError() ?? this.#with.loss() ?? links.slowness.why;
-    const storeError = trouble?.slice(0, WHY_CHARS_MAX);
+    const troubles = [
+      [acceptance.foreignError, "foreignStore"],
+      [this.#with.storeError(), "other"],
+      [this.#with.loss(), "lostData"],
+      [links.slowness.why, "slowNode"],
+    ] as const;
+    const [trouble, storeFault] = troubles.find(([why]) => why !== undefined) ?? [];
     const health = {
       protocol: COPIES_PROTOCOL,
-      storeError,
+      storeError: trouble?.slice(0, WHY_CHARS_MAX),
+      storeFault,
       unacceptedStoreId: acceptance.unacceptedStoreId,
       unreachable: links.unreachable(),
       reached,

@@ -3,8 +3,8 @@
  * step is simply taken again at the next call.
  */
 
-import { LOST_DATA } from "../../common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../common/base/span.ts";
+import { PHRASES } from "../../common/base/text/faults.ts";
 import { exchange } from "./exchange.ts";
 import { isComplete } from "./holdings/holding.ts";
 import type { Serving } from "./serving.ts";
@@ -61,7 +61,7 @@ export class DamageWatch {
       if (damage === undefined) continue;
       if (replicated.members.fellows.length > 0) yield replicated.stepDown("its store is damaged");
       else if (!damage.isLost) yield tail?.store.damage?.forget(replicated.range, false);
-      else loss ??= `${LOST_DATA} range ${replicated.descriptor.rangeId}: ${damage.what}`;
+      else loss ??= `${PHRASES.lostData} range ${replicated.descriptor.rangeId}: ${damage.what}`;
     }
     if (loss === this.loss) return;
     this.loss = loss;

@@ -2,7 +2,7 @@
  * One request to another node's mover, and its reply.
  */
 
-import { NO_ROOM } from "../../common/base/room.ts";
+import { faultIn } from "../../common/base/text/faults.ts";
 import { limited } from "../client/wait.ts";
 import {
   fromFrame,
@@ -13,15 +13,10 @@ import {
   type Request,
   toFrame,
 } from "./messages.ts";
-import type { MoverContext, Peer } from "./ports.ts";
+import { type MoverContext, NoRoom, type Peer } from "./ports.ts";
 
 /** A large frame gets more time, as if it travelled at this rate. */
 const BYTES_PER_MS = 1_000;
-
-/** The other node has rejected a new copy for lack of disk space, so trying again is useless. */
-export class NoRoom extends Error {
-  override readonly name = "NoRoom";
-}
 
 /** Throws if the node refuses the request, or does not answer in time. */
 export async function exchange(
@@ -41,7 +36,8 @@ export async function exchange(
   if (ended.kind !== "answered") throw new Error(`${peer.address} did not answer in ${limitMs} ms`);
   const reply = fromFrame(REPLY, ended.value);
   if (reply.kind !== "refused") return reply;
-  if (reply.why.startsWith(NO_ROOM)) throw new NoRoom(reply.why);
+  if (ended.value.hasNoRoom === true || faultIn(reply.why) === "noRoom")
+    throw new NoRoom(reply.why);
   throw new Error(`${peer.address} refused: ${reply.why}`);
 }
 

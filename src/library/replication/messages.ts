@@ -41,6 +41,8 @@ export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
 export interface Frame {
   readonly payload: Bytes;
   readonly crc32c: number;
+  /** Of a refusal. It is not in the payload, where nodes of 0.6.0 could not read past it. */
+  readonly hasNoRoom?: boolean;
 }
 
 /** Starts a session, which ends all earlier ones for the range. */

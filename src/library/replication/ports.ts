@@ -89,3 +89,8 @@ export function ignoreRefusal(error: unknown): undefined {
   if (error instanceof CoordinationError) return undefined;
   throw error;
 }
+
+/** A node has rejected a new copy for lack of disk space, so trying again is useless. */
+export class NoRoom extends Error {
+  override readonly name = "NoRoom";
+}

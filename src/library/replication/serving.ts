@@ -15,7 +15,7 @@ import {
   type Request,
   toFrame,
 } from "./messages.ts";
-import { messageOf } from "./ports.ts";
+import { messageOf, NoRoom } from "./ports.ts";
 import type { DataRange } from "./range-mover.ts";
 import type { Owners } from "./replica/owners.ts";
 import type { Receiver } from "./replica/receiver.ts";
@@ -41,7 +41,8 @@ export async function serveFrame(
     if (reply.kind === "done" || reply.kind === "bundled") tail?.pull().catch(() => {});
     return toFrame(REPLY, reply);
   } catch (error) {
-    return toFrame(REPLY, { kind: "refused", why: messageOf(error) });
+    const refusal = toFrame(REPLY, { kind: "refused", why: messageOf(error) });
+    return error instanceof NoRoom ? { ...refusal, hasNoRoom: true } : refusal;
   }
 }
 

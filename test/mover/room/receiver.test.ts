@@ -1,7 +1,13 @@
 // A node accepts a new copy only if the reserve of its disk stays free (law 52).
 import { expect, test } from "vitest";
 import { MIB } from "../../../src/common/base/room.ts";
-import { REQUEST, toFrame } from "../../../src/library/replication/messages.ts";
+import {
+  type Frame,
+  fromFrame,
+  REPLY,
+  REQUEST,
+  toFrame,
+} from "../../../src/library/replication/messages.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { type MoverWorld, SILENCE } from "../world.ts";
 import { addNode, diskOf, DiskStore, NOTICED_MS, problemsIn } from "./disks.ts";
@@ -173,4 +179,22 @@ test("a node that states no free space is never told a size, as releases before 
   await world.pass(NOTICED_MS);
   await world.move("b");
   expect(world.sent.filter(({ request }) => request.kind === "size")).toEqual([]);
+});
+
+test.each([
+  ["only in its text, as 0.6.0 does", ({ payload, crc32c }: Frame) => ({ payload, crc32c })],
+  [
+    "only in its field",
+    (sent: Frame) => ({ ...sent, ...toFrame(REPLY, { kind: "refused", why: "full" }) }),
+  ],
+])("a move ends at once if the receiver says that it has no room %s", async (_, changed) => {
+  const world = await withRoom(4 * MIB - 1);
+  world.fault = async ({ deliver }) => {
+    const reply = await deliver();
+    return fromFrame(REPLY, reply).kind === "refused" ? changed(reply) : reply;
+  };
+  const startMs = world.clock.nowMs();
+  const { reason } = await world.reached(await world.startMove("b"), "aborted");
+  expect(reason).toContain("no room for the copy");
+  expect(world.clock.nowMs() - startMs).toBeLessThan(1_000);
 });

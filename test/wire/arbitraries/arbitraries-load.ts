@@ -43,7 +43,14 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
             hearsNoRenewal: fc.option(fc.constant(true), { nil: undefined }),
           }),
         ),
-        unready: few(fc.record({ ...held, why: name, isSlow: flag })),
+        unready: few(
+          fc.record({
+            ...held,
+            why: name,
+            isSlow: flag,
+            fault: fc.constantFrom("lapsing", undefined),
+          }),
+        ),
         handOvers: few(fc.record({ askId: count, state })),
         serviceFault: fc.option(fc.record({ why: name, isCrash: flag }), { nil: undefined }),
         restart: fc.option(fc.record({ needsTurn: flag, isRestarting: flag, ticket: fc.nat() }), {

@@ -147,13 +147,20 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
     handOverRevision: id,
     incarnation: positive<Incarnation>(),
     why: orNone(line),
+    fault: orNone(fc.constantFrom("other", "noRoom")),
   });
   const refused = some(fc.constantFrom(undefined, "NOT_FOUND" as const, "NO_SUCCESSOR" as const));
   const mover = fc.record({ nodeId: name, address: line });
   const [protocol, nodeIds] = [orNone(positive<number>(9)), orNone(some(name))];
   const kind = fc.constantFrom("dataDiffers", "dataUnchecked", "keptCopy");
   const finding = fc.record({ kind, nodeId: name, keyspace: name, span, rangeId: name, epoch });
-  const status = { protocol, storeError: orNone(line), unreachable: nodeIds, reached: nodeIds };
+  const status = {
+    protocol,
+    storeError: orNone(line),
+    storeFault: orNone(fc.constantFrom("lostData", "slowNode", "foreignStore")),
+    unreachable: nodeIds,
+    reached: nodeIds,
+  };
   const news = {
     keyspacesRevision: orNone(id),
     probes: orNone(some(mover)),

@@ -5,6 +5,7 @@
 
 import type { Epoch, Incarnation, Revision } from "../../../common/base/brands.ts";
 import type { NodeRoom } from "../../../common/base/room.ts";
+import type { Fault } from "../../../common/base/text/faults.ts";
 import type { Label, PlacementPolicy } from "../../machine/root/types.ts";
 import type { NodeBlame, Suspects } from "../observe/blame/suspects.ts";
 import type { MoveReason } from "../step.ts";
@@ -42,6 +43,7 @@ export interface NodeView {
   readonly enforcesMinInSync?: boolean;
   /** The error with which its store fails. */
   readonly storeError?: string | undefined;
+  readonly storeFault?: Fault | undefined;
   /** Its disk space; undefined: it states none, or this server has not heard of it. */
   readonly room?: NodeRoom | undefined;
   /** Its store has replaced its own, and no operator has accepted that. */

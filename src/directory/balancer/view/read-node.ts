@@ -4,6 +4,7 @@
  */
 
 import { OWN_TOOL_PROTOCOL } from "../../../common/base/cluster-version.ts";
+import { faultIn } from "../../../common/base/text/faults.ts";
 import { nodeProfile } from "../../machine/root/state.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import { hasCopiesProtocol, steppedDownAtMs } from "../../machine/shard/moves/in-sync.ts";
@@ -69,6 +70,7 @@ function moverView(source: NodeSource, session: Session): Partial<NodeView> {
     usesOwnTool: mover.protocol === OWN_TOOL_PROTOCOL,
     enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
     storeError: mover.storeError,
+    storeFault: mover.storeError === undefined ? undefined : faultIn(mover.storeError),
     room: observations.rooms.of(session, nowMs),
     hasNewStore: shard.moves.newStores.has(session.nodeId),
     unreachableIds: mover.unreachable,

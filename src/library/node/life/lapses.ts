@@ -18,8 +18,6 @@ const GAP_LEASES = 4;
 /** A lapse is remembered for so long, so that a trial fails without waiting for another. */
 const MEMORY_MS = 900_000;
 
-export const LAPSING = "its leases keep expiring before it hears that they were renewed";
-
 /** Of a keyspace in which a lease has expired here. */
 interface Lapse {
   readonly group: GroupId;

@@ -14,8 +14,9 @@ import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeEntry } from "../ranges/range-entry.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
-import { type Lapses, LAPSING } from "./lapses.ts";
+import type { Lapses } from "./lapses.ts";
 import { maskPasswords } from "../../../common/base/text/passwords.ts";
+import { PHRASES } from "../../../common/base/text/faults.ts";
 
 const SLOW_PREPARATION_MS = 30_000;
 /** The application is warned of a wait that lasts so long, and at most this often. */
@@ -82,7 +83,13 @@ export class RangeCensus {
       for (const rangeId of isLapsing ? rangeIds : []) {
         const epoch = keeper.hold(rangeId)?.epoch;
         if (epoch === undefined || this.#unready.length === UNREADY_RANGES_MAX) break;
-        this.#unready.push({ rangeId, epoch, why: LAPSING, isSlow: false });
+        this.#unready.push({
+          rangeId,
+          epoch,
+          why: PHRASES.lapsing,
+          isSlow: false,
+          fault: "lapsing",
+        });
       }
     }
   }

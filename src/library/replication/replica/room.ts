@@ -11,15 +11,15 @@ import {
   diskSpaceText,
   isDiskLow,
   MIB,
-  NO_ROOM,
   type NodeRoom,
   REFUSAL_MS,
   REFUSED_COPIES_MAX,
 } from "../../../common/base/room.ts";
+import { PHRASES } from "../../../common/base/text/faults.ts";
 import { sleep } from "../../client/wait.ts";
 import { type HeldRange, isWhole, overlap } from "../holdings/holding.ts";
 import type { Batch, Open, Reset, SizeNotice } from "../messages.ts";
-import type { MoverContext } from "../ports.ts";
+import { type MoverContext, NoRoom } from "../ports.ts";
 import { bytesOf, isRangeMover } from "../range-mover.ts";
 import { mayHaveOnlyWrites } from "../store/damage.ts";
 import { StoreSpace } from "../store/space.ts";
@@ -133,7 +133,7 @@ export class Room {
     if (why === undefined) return;
     receiver.end(copy);
     await this.#discard(copy);
-    throw new Error(why);
+    throw new NoRoom(why);
   }
 
   async #obstacleTo(
@@ -223,7 +223,7 @@ export class Room {
       this.#refusals.delete(smallestId);
     }
     const room = bytesText(this.#roomBytes(isUrgent));
-    return `${NO_ROOM}: it needs ${bytesText(neededBytes)}, and the node can take ${room}`;
+    return `${PHRASES.noRoom}: it needs ${bytesText(neededBytes)}, and the node can take ${room}`;
   }
 
   /** The room that the copies under way leave. */

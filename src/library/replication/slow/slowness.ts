@@ -3,7 +3,7 @@
  * judges itself, because only it can tell its disk from its event loop and from its network.
  */
 
-import { SLOW_NODE } from "../../../common/base/cluster-version.ts";
+import { PHRASES } from "../../../common/base/text/faults.ts";
 import type { Times } from "../messages.ts";
 import type { Delays, Heard } from "./delays.ts";
 import type { RoundTrips } from "./round-trips.ts";
@@ -79,7 +79,9 @@ export class Slowness {
     };
     if (hasChanged && this.why !== undefined) {
       const effect = "it gives up its replicated ranges and copies until it keeps up again";
-      this.#warn(new Error(`this node is slow${this.why.slice(SLOW_NODE.length)}; ${effect}`));
+      this.#warn(
+        new Error(`this node is slow${this.why.slice(PHRASES.slowNode.length)}; ${effect}`),
+      );
     }
     this.#reviewLinks(all, links, forMs);
     return hasChanged;
@@ -98,7 +100,7 @@ export class Slowness {
     const usual = peers[Math.floor(peers.length / 2)];
     if (usual === undefined || usual.isUnfit || ownMs < FACTOR * totalMs(usual)) return undefined;
     const times = `${Math.round(ownMs)} ms, against ${usual[kind]} ms on its peers`;
-    return `${SLOW_NODE}: ${WORDS[kind]} ${times}`;
+    return `${PHRASES.slowNode}: ${WORDS[kind]} ${times}`;
   }
 
   /** A link is compared with what a write would take over the best other one. */

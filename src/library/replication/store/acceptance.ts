@@ -5,8 +5,8 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
-import { FOREIGN_STORE } from "../../../common/base/cluster-version.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
+import { PHRASES } from "../../../common/base/text/faults.ts";
 import type { CheckInAnswer, KeyspaceRecord, RangeRecord } from "../../../common/wire/api.ts";
 import { isWhole } from "../holdings/holding.ts";
 import type { MoverContext } from "../ports.ts";
@@ -46,7 +46,7 @@ export class StoreAcceptance {
   /** Set if the store is another node's. The shard treats it as an error of the store. */
   get foreignError(): string | undefined {
     const identity = this.#identity;
-    return identity.kind === "foreign" ? `${FOREIGN_STORE} ${identity.ownerId}` : undefined;
+    return identity.kind === "foreign" ? `${PHRASES.foreignStore} ${identity.ownerId}` : undefined;
   }
 
   /** The cause and the remedy; undefined: the store is the node's own. */

@@ -3,6 +3,7 @@
  */
 
 import type { Epoch } from "../../../../common/base/brands.ts";
+import type { Fault } from "../../../../common/base/text/faults.ts";
 import type { Owner } from "../../../machine/shard/types.ts";
 import type { Suspects } from "../blame/suspects.ts";
 
@@ -44,6 +45,7 @@ export interface Unready {
   readonly epoch: Epoch;
   readonly why: string;
   readonly isSlow: boolean;
+  readonly fault?: Fault | undefined;
   /** Set if nothing has failed, but the leader has given up waiting for this step (law 50). */
   readonly overdue?: "acceptance" | "load" | undefined;
 }

@@ -5,15 +5,14 @@
  */
 
 import { smallest } from "../../../../common/base/collections/extremes.ts";
+import { faultIn } from "../../../../common/base/text/faults.ts";
 import type { Session } from "../../../machine/shard/state.ts";
 import type { KeyspaceTerms } from "../../../machine/shard/types.ts";
 import { upNodeIds } from "../health.ts";
 import type { Source } from "./source.ts";
 import type { Report, Unready } from "./fitness.ts";
 
-/** A library node says so of its ranges. Released ones can be recognised only by these words. */
-const LAPSING = "its leases keep expiring before it hears that they were renewed";
-/** It goes on saying so for four leases after its last late answer. */
+/** A node goes on reporting lapses for four leases after its last late answer. */
 const LAPSING_LEASES = 5;
 /** Shared lateness that keeps recurring excuses a node's report for at most so many more. */
 const EXCUSED_LEASES_MAX = 10;
@@ -33,8 +32,8 @@ interface Claim {
   readonly condition: { readonly sickness: object | undefined };
 }
 
-export function isLapsing({ why }: Unready): boolean {
-  return why === LAPSING;
+export function isLapsing({ fault, why }: Unready): boolean {
+  return (fault ?? faultIn(why)) === "lapsing";
 }
 
 export class Lateness {

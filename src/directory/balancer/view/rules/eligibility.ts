@@ -2,7 +2,6 @@
  * Which nodes may own a range (law 34). The planner and `explain` share these rules.
  */
 
-import { SLOW_NODE } from "../../../../common/base/cluster-version.ts";
 import { fittest, takesShare } from "./ready-nodes.ts";
 import { READINESS_TUNING } from "../../observe/readiness/fitness.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../cluster.ts";
@@ -70,7 +69,7 @@ export function isSound({ hasMover, health, isLeaving, storeError }: NodeView): 
 
 /** Whether only its slowness keeps the node from being sound. It is then better than none. */
 export function isMerelySlow(node: NodeView): boolean {
-  const isSlow = node.storeError?.startsWith(SLOW_NODE) === true;
+  const isSlow = node.storeFault === "slowNode";
   return isSlow && isSound({ ...node, storeError: undefined });
 }
 

@@ -8,6 +8,7 @@ import { bytesEqual } from "../../../../common/base/bytes.ts";
 import { COPIES_PROTOCOL, OWN_TOOL_PROTOCOL } from "../../../../common/base/cluster-version.ts";
 import { encode } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { storedText } from "../../../../common/base/text/faults.ts";
 import type { NoteEmpty } from "../../../machine/shard/moves/commands.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
 import { type MoverStatus, moverStatusCodec } from "../../../machine/shard/moves/records.ts";
@@ -91,12 +92,13 @@ function statusOf({
   protocol = 1,
   reached,
   storeError,
+  storeFault,
   unreachable,
   usesOwnTool,
 }: api.CheckInRequest): MoverStatus {
   return {
     protocol: usesOwnTool === true ? OWN_TOOL_PROTOCOL : Math.min(protocol, COPIES_PROTOCOL),
-    storeError,
+    storeError: storeError && storedText(storeError, storeFault),
     unreachable: unreachable?.toSorted(),
     reached: reached?.toSorted(),
   };

@@ -4,6 +4,7 @@
 
 import type { Incarnation, Revision } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { storedText } from "../../../../common/base/text/faults.ts";
 import { isBelowMinInSync } from "../../../balancer/view/rules/urgency.ts";
 import { copyOf } from "../../../machine/shard/moves/copies.ts";
 import { keepsMinimum, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
@@ -66,13 +67,13 @@ export const getCopy: Handler<"getCopy"> = async (
 };
 
 export const reportCopies: Handler<"reportCopies"> = async (groups, request, context) => {
-  const reports = request.reports.map(({ position, progress, ...report }) => ({
+  const reports = request.reports.map(({ fault, position, progress, ...report }) => ({
     ...report,
     position,
     progress,
     handOverRevision: report.handOverRevision ?? (0 as Revision),
     incarnation: report.incarnation ?? (0 as Incarnation),
-    why: report.why ?? "no cause was given",
+    why: storedText(report.why ?? "no cause was given", fault),
   }));
   const command = { kind: "reportCopies", ...request.owner, reports } as const;
   const answered = await ask(groups, request.group, "rangesJudged", { command }, context);

@@ -3,8 +3,8 @@
  * operator's acceptance.
  */
 
-import { FOREIGN_STORE } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { faultIn } from "../../../../common/base/text/faults.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { automaticKeyspaces, type ViewSource } from "../../../balancer/view/read-cluster.ts";
@@ -41,7 +41,7 @@ export function refuseForeignStore(
 ): api.Refusal | undefined {
   for (const { nodeId } of items) {
     const error = liveMover(shard, nodeId)?.storeError;
-    if (error?.startsWith(FOREIGN_STORE) !== true) continue;
+    if (error === undefined || faultIn(error) !== "foreignStore") continue;
     const message = `${nodeId} cannot start over on its store: ${error}; ${OWN_STORE_REMEDY}`;
     return refusal("UNTRUSTED", message, { metadata: { node_id: nodeId } });
   }

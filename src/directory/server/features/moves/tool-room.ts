@@ -4,12 +4,8 @@
  * a library node remembers those that it has refused.
  */
 
-import {
-  NO_ROOM,
-  REFUSAL_MS,
-  REFUSED_COPIES_MAX,
-  type RefusedCopy,
-} from "../../../../common/base/room.ts";
+import { REFUSAL_MS, REFUSED_COPIES_MAX, type RefusedCopy } from "../../../../common/base/room.ts";
+import { faultIn, PHRASES } from "../../../../common/base/text/faults.ts";
 import type { CopiesView } from "../../../balancer/view/copies.ts";
 import type { AbortMove } from "../../../machine/shard/moves/commands.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -26,7 +22,7 @@ export function movesWithoutRoom({ active, cluster }: CopiesView): AbortMove[] {
       const leftBytes = Math.max(1, progress.totalBytes - progress.copiedBytes);
       const neededBytes = (promisedBytes.get(toNodeId) ?? 0) + leftBytes;
       if (neededBytes > node.room.roomBytes)
-        return [{ kind: "abortMove", moveId, why: `${NO_ROOM} on ${toNodeId}` } as const];
+        return [{ kind: "abortMove", moveId, why: `${PHRASES.noRoom} on ${toNodeId}` } as const];
       promisedBytes.set(toNodeId, neededBytes);
       return [];
     });
@@ -35,7 +31,7 @@ export function movesWithoutRoom({ active, cluster }: CopiesView): AbortMove[] {
 export function copiesRefusedBy({ moves, timeMs }: ShardState, nodeId: string): RefusedCopy[] {
   const neededBytes = new Map<string, number>();
   for (const { progress, rangeId, reason, toNodeId, untilMs } of moves.finished.values()) {
-    if (toNodeId === nodeId && reason.startsWith(NO_ROOM) && timeMs - untilMs < REFUSAL_MS)
+    if (toNodeId === nodeId && faultIn(reason) === "noRoom" && timeMs - untilMs < REFUSAL_MS)
       neededBytes.set(rangeId, Math.max(1, progress.totalBytes, progress.copiedBytes));
   }
   const refused = Array.from(neededBytes, ([rangeId, bytes]) => ({ rangeId, neededBytes: bytes }));

@@ -2,7 +2,7 @@
  * Moves that make no progress, and those that the planner repeats ever more rarely (law 59).
  */
 
-import { NO_ROOM } from "../../../../common/base/room.ts";
+import { faultIn } from "../../../../common/base/text/faults.ts";
 import { secondsText } from "../../../balancer/explain/local-data.ts";
 import type { Setback } from "../../../balancer/observe/setbacks.ts";
 import type { ClusterView } from "../../../balancer/view/cluster.ts";
@@ -60,7 +60,7 @@ function isListed(
   { rangeId, reason }: MoveRecord,
 ): boolean {
   // A move that was refused for lack of room is not repeated, and other findings name that cause.
-  if (reason.includes(NO_ROOM) || shard.moves.settling.has(rangeId)) return false;
+  if (faultIn(reason) === "noRoom" || shard.moves.settling.has(rangeId)) return false;
   return (count > 1 || untilMs - atMs >= STUCK_MS) && logTimeMs < untilMs + LISTED_MS;
 }
 

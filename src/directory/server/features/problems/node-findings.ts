@@ -7,7 +7,7 @@ import { secondsText } from "../../../balancer/explain/local-data.ts";
 import { nodeTroubles } from "../../../balancer/explain/troubles.ts";
 import type { ClusterView } from "../../../balancer/view/cluster.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { FOREIGN_STORE, LOST_DATA } from "../../../../common/base/cluster-version.ts";
+import type { Fault } from "../../../../common/base/text/faults.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machine/shard/state.ts";
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
@@ -54,6 +54,7 @@ export function nodeFindings(
     isLeaving,
     nodeId: subject,
     storeError,
+    storeFault,
   } of cluster.nodes.values()) {
     const session = source.shard.sessions.get(subject);
     if (session === undefined || health === "down") continue;
@@ -78,7 +79,7 @@ export function nodeFindings(
         kind: "storeFails",
         subject,
         cause: storeError,
-        remedy: remedyOf(storeError),
+        remedy: remedyOf(storeFault),
       });
     } else if (hasNewStore === true) {
       const cause =
@@ -107,9 +108,9 @@ export function lateFleetFindings(source: ViewSource): Finding[] {
   return [{ kind: "nodesLate", subject: String(shard.group), cause }];
 }
 
-function remedyOf(storeError: string): string | undefined {
-  if (storeError.startsWith(FOREIGN_STORE)) return OWN_STORE_REMEDY;
-  return storeError.startsWith(LOST_DATA) ? KEEP_THE_DISK : undefined;
+function remedyOf(fault: Fault | undefined): string | undefined {
+  if (fault === "foreignStore") return OWN_STORE_REMEDY;
+  return fault === "lostData" ? KEEP_THE_DISK : undefined;
 }
 
 /** Ranges whose owner joined for other keyspaces. It reads the sessions' counts, and no range. */

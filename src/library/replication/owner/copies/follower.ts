@@ -12,9 +12,9 @@ import { CoordinationError } from "../../../client/errors.ts";
 import { DELAYS, Retry } from "../../../client/retry.ts";
 import { sleep, Waker } from "../../../client/wait.ts";
 import type { CopyRef, GetCopyAnswer } from "../../../../common/wire/api.ts";
-import { expectReply, NoRoom } from "../../exchange.ts";
+import { expectReply } from "../../exchange.ts";
 import type { Reply, Request } from "../../messages.ts";
-import { messageOf } from "../../ports.ts";
+import { messageOf, NoRoom } from "../../ports.ts";
 import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../../range-mover.ts";
 import type { Tail } from "../../store/tail.ts";
 import { StoreError } from "../../store/watched-store.ts";
@@ -231,7 +231,8 @@ export class Follower implements LinkedCopy {
   /** The report that asks the directory to remove the copy, which also aborts its move. */
   failure(): Report {
     const cause = this.error && !this.link.isLost ? messageOf(this.error) : this.link.why;
-    return { event: "failed", why: `the copy on ${this.name.nodeId} failed: ${cause}` };
+    const fault = this.error instanceof NoRoom && !this.link.isLost ? "noRoom" : undefined;
+    return { event: "failed", why: `the copy on ${this.name.nodeId} failed: ${cause}`, fault };
   }
 
   get #patienceMs(): number {
