@@ -1,8 +1,8 @@
 // What stands behind `npm start`, `npm test` and the other scripts: it makes a fresh clone ready
 // and then runs the command. Plain JavaScript on Node's own modules, because nothing is installed
-// or built when it starts. It installs when node_modules does not match the lockfile, and builds
-// when the sources are not those that dist was made from; a second run does neither and needs no
-// network.
+// or built when it starts. It installs when node_modules does not match the lockfile, generates
+// when the protos have changed, and builds when the sources are not those that dist was made from;
+// a second run does none of this and needs no network.
 import fs from "node:fs";
 import path from "node:path";
 import nodeVersion from "../src/cli/node-version.cjs";

@@ -9,6 +9,7 @@ import { step } from "./progress.mjs";
 const BUNDLE = ".ci/bundle.mjs";
 const GENERATE = ".ci/generate.mjs";
 const GENERATED = "src/common/wire/generated";
+const GENERATED_STAMP = `${GENERATED}/.stamp`;
 const GENERATE_INPUTS = [
   "proto",
   "package-lock.json",
@@ -91,13 +92,20 @@ function npmCommand() {
 
 async function generate() {
   const stamp = hashOf(GENERATE_INPUTS);
-  if (readText(`${GENERATED}/.stamp`) === stamp) return;
+  if (readText(GENERATED_STAMP) === stamp) return;
   const fresh = path.join(ROOT, `dist.generated.${process.pid}`);
   try {
     const exitCode = await run(process.execPath, [path.join(ROOT, GENERATE), fresh]);
     if (exitCode !== 0) throw new StepFailed("cadastre: a proto file is wrong; the error is above");
-    fs.writeFileSync(path.join(fresh, ".stamp"), stamp);
-    replaceFolder(path.join(ROOT, GENERATED), fresh);
+    // File by file, so that another run that is reading them never misses one.
+    const [folder, names] = [path.join(ROOT, GENERATED), fs.readdirSync(fresh)];
+    fs.mkdirSync(folder, { recursive: true });
+    for (const name of names) fs.renameSync(path.join(fresh, name), path.join(folder, name));
+    for (const name of fs.readdirSync(folder)) {
+      if (name.endsWith(".ts") && !names.includes(name))
+        fs.rmSync(path.join(folder, name), { force: true });
+    }
+    fs.writeFileSync(path.join(ROOT, GENERATED_STAMP), stamp);
   } finally {
     fs.rmSync(fresh, { recursive: true, force: true });
   }

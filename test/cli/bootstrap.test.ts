@@ -64,6 +64,15 @@ describe("a start", () => {
     expect(clone.calls()).toEqual([NPM_CI, "tsc", NPM_CI, "tsc", "tsc"]);
   });
 
+  test("generates again when a proto changed, and keeps nothing of one that is gone", async () => {
+    const generated = path.join(clone.root, "src/common/wire/generated");
+    await clone.run("bootstrap.mjs", "build");
+    expect(fs.readdirSync(generated)).toEqual([".stamp", "a.ts"]);
+    fs.renameSync(path.join(clone.root, "proto/a.ts"), path.join(clone.root, "proto/b.ts"));
+    await clone.run("bootstrap.mjs", "build");
+    expect(fs.readdirSync(generated)).toEqual([".stamp", "b.ts"]);
+  });
+
   test("passes the exit code on", async () => {
     expect((await clone.run("bootstrap.mjs", "start", "--fail")).exitCode).toBe(3);
   });

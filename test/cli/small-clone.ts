@@ -31,6 +31,13 @@ const PARTS: Record<string, string> = {
     if (fs.existsSync("tsc-fails")) process.exit(2);
   `,
 
+  // "Generates" by copying.
+  ".ci/generate.mjs": `
+    import fs from "node:fs";
+    fs.cpSync("proto", process.argv[2], { recursive: true });
+  `,
+  "proto/a.ts": "first",
+
   // "Bundles" by copying.
   ".ci/bundle.mjs": `
     import fs from "node:fs";
