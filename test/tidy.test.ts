@@ -94,6 +94,12 @@ test("only the tables of commands and snapshots import the machines' past", () =
   ).toEqual([]);
 });
 
+test("only the machines and their restore name a cluster version that serves nobody", () => {
+  const importers = typed.filter(({ text }) => text.includes('common/versions.ts"'));
+  const others = importers.filter((one) => !/^src.directory.(machine|backup)\b/.test(one.path));
+  expect([importers.length > 0, others.map((one) => one.path)]).toEqual([true, []]);
+});
+
 test("every source file starts by saying what it owns", () => {
   expect(checkHeaders(source)).toEqual([]);
 });

@@ -5,7 +5,6 @@ import { Session } from "node:inspector/promises";
 import { expect, test } from "vitest";
 import { type Epoch, FIRST_SHARD, type Revision } from "../../src/common/base/brands.ts";
 import { shortAscii, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { MOVES_VERSION } from "../../src/common/base/cluster-version.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { FailedMoves } from "../../src/directory/balancer/observe/failed-moves.ts";
@@ -40,6 +39,7 @@ import { MemoryStore } from "../../src/testing/replication/memory-store.ts";
 import { rangeWith, ShardHarness, shardWithKeyspace } from "../machine/shard/harness.ts";
 import { there } from "../there.ts";
 import type { LIMITED } from "./growth.ts";
+import { MOVES_VERSION } from "../../src/directory/machine/common/versions.ts";
 
 const KEY = utf8ToBytes("key");
 

@@ -1,34 +1,14 @@
 /**
  * Cluster versions (law 37). The root raises the cluster's when every server supports the next.
- * Until then no server writes a command or snapshot that the others cannot read. After the first:
- *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
- *   3  moves and range replicas, updating storage nodes, roles, backup and restore
- *   4  in-sync minimums, owners that step down, data checks, purges, restore by position, packing
- *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
- *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
- *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
- *   7  lineages, witnesses of lost state, gaps in a restore, tagged keyspaces, Heartbeat's moves
- *   8  store positions, the id of a generation, pending in-sync minimums, returning a moved range
+ * Until then no server writes a command or snapshot that the others cannot read. The machines name
+ * the earlier versions, in directory/machine/common/versions.ts.
  */
 
 export const FIRST_VERSION = 1;
-export const PLACEMENT_VERSION = 2;
-export const MOVES_VERSION = 3;
-export const COPIES_VERSION = 4;
-export const GROWTH_VERSION = 5;
-export const NODE_NAMES_VERSION = 6;
-export const HEARTBEAT_VERSION = 6;
-export const GRANT_EACH_VERSION = 6;
-/** Idle groups send fewer heartbeats. */
-export const IDLE_GROUPS_VERSION = 6;
-export const SPARSE_PROGRESS_VERSION = 6;
-export const LINEAGE_VERSION = 7;
-export const LATE_NODES_VERSION = 7;
-export const KEYSPACE_FIELDS_VERSION = 7;
-export const OWN_TOOL_VERSION = 7;
-export const DURABILITY_VERSION = 8;
 /** Nodes and clients are served from this version on. Below it, a server only keeps its logs. */
 export const SERVED_VERSION = 7;
+/** Store positions, the id of a generation, pending in-sync minimums, returning a moved range. */
+export const DURABILITY_VERSION = 8;
 /** The highest that this program supports. It is not released yet, so it may still grow. */
 export const SUPPORTED_VERSION: number = DURABILITY_VERSION;
 

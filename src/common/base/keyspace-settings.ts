@@ -3,13 +3,7 @@
  * version checks, library options, flags, defaults and JSON are derived from it.
  */
 
-import {
-  COPIES_VERSION,
-  DURABILITY_VERSION,
-  KEYSPACE_FIELDS_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "./cluster-version.ts";
+import { DURABILITY_VERSION } from "./cluster-version.ts";
 
 export const REASSIGN_MS_MAX = 3_600_000;
 /** Copies of one range, the owner's included. */
@@ -90,8 +84,8 @@ export interface Setting<Default = OptionalSettings[SettingName]> {
   readonly byDefault: Default;
   /** Its field in the proto is `optional`, because a zero differs from no value. */
   readonly hasPresence?: true;
-  /** The cluster version that introduced it, and what an error about that version calls it. */
-  readonly needs: readonly [version: number, feature: string];
+  /** The cluster version that it needs, if a serving cluster may lack it, and its name there. */
+  readonly needs?: readonly [version: number, feature: string];
   readonly flag: string;
   readonly help: string;
 }
@@ -108,7 +102,6 @@ const COPY_COUNT = {
   max: REPLICAS_MAX,
   what: "a number of copies",
 } as const;
-const AUTOMATIC_PLACEMENT = [PLACEMENT_VERSION, "automatic placement"] as const;
 const BALANCE_SETTINGS = [DURABILITY_VERSION, "balancing as a setting of the keyspace"] as const;
 
 export const KEYSPACE_SETTINGS: SettingsTable = {
@@ -116,7 +109,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     tag: 1,
     values: { kind: "word", words: ["auto", "manual"] },
     byDefault: "manual",
-    needs: AUTOMATIC_PLACEMENT,
     flag: "--placement <who>",
     help: "auto: the cluster assigns, fails over and balances ranges",
   },
@@ -124,7 +116,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     tag: 2,
     values: { kind: "duration", max: REASSIGN_MS_MAX },
     byDefault: 0,
-    needs: AUTOMATIC_PLACEMENT,
     flag: "--reassign-after <duration>",
     help: "how long a range waits for its last owner to return (initially 0s)",
   },
@@ -132,7 +123,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     tag: 3,
     values: { kind: "labels" },
     byDefault: {},
-    needs: AUTOMATIC_PLACEMENT,
     flag: "--require-label <name=value>",
     help: "assign ranges only to nodes with this label; repeatable",
   },
@@ -140,7 +130,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     tag: 4,
     values: COPY_COUNT,
     byDefault: 1,
-    needs: [MOVES_VERSION, "a keyspace with replicas"],
     flag: "--replicas <n>",
     help: "copies of each range, the owner's included (initially 1)",
   },
@@ -148,7 +137,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     tag: 5,
     values: COPY_COUNT,
     byDefault: 1,
-    needs: [COPIES_VERSION, "a minimum of in-sync copies"],
     flag: "--min-in-sync <n>",
     help: "refuse writes with fewer in-sync copies (initially 2 with 3 or more replicas)",
   },
@@ -157,7 +145,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     values: { kind: "duration", max: REPAIR_AFTER_MS_MAX },
     byDefault: undefined,
     hasPresence: true,
-    needs: [COPIES_VERSION, "a repair delay"],
     flag: "--repair-after <duration>",
     help: "how long a lost copy waits for its node (initially 20s, or --reassign-after if longer)",
   },
@@ -166,7 +153,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     values: { kind: "character" },
     byDefault: "",
     hasPresence: true,
-    needs: [KEYSPACE_FIELDS_VERSION, "a tenant separator"],
     flag: "--tenant-separator <char>",
     help: 'keep together all keys that are equal up to this character; "" turns that off',
   },
@@ -175,7 +161,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     values: { kind: "count", min: 0, max: TENANT_FIELDS_MAX, what: "a number of fields" },
     byDefault: 0,
     hasPresence: true,
-    needs: [KEYSPACE_FIELDS_VERSION, "a number of tenant fields"],
     flag: "--tenant-fields <n>",
     help: "keep together all tuple keys with the same first n elements; 0 turns that off",
   },
@@ -240,13 +225,16 @@ export function chosenSettings(source: OptionalSettings): OptionalSettings {
   );
 }
 
-/** The latest cluster version that any of the given settings needs. undefined: none is given. */
-export function versionNeeded(settings: OptionalSettings): Setting["needs"] | undefined {
+/** The latest cluster version that any of the given settings needs. undefined: none needs any. */
+export function versionNeeded(settings: OptionalSettings): Setting["needs"] {
   // In protobuf, a zero is no value unless the field has presence.
   const given = SETTING_NAMES.filter((name) =>
     KEYSPACE_SETTINGS[name].hasPresence ? settings[name] !== undefined : Boolean(settings[name]),
   );
-  return given.map((name) => KEYSPACE_SETTINGS[name].needs).toSorted((a, b) => b[0] - a[0])[0];
+  return given
+    .map((name) => KEYSPACE_SETTINGS[name].needs)
+    .filter((need) => need !== undefined)
+    .toSorted((a, b) => b[0] - a[0])[0];
 }
 
 function pickSettings(

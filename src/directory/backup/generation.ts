@@ -13,7 +13,6 @@ import {
   REVISION_INDEX_LIMIT,
   type Revision,
 } from "../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../common/base/cluster-version.ts";
 import { GROUPS_PER_GENERATION } from "../machine/root/splits.ts";
 import { markedAsDeleting } from "../machine/root/keyspace-fields.ts";
 import { forgetGenerationId } from "../machine/root/lineage.ts";
@@ -28,6 +27,7 @@ import { datalessNodeIds } from "./dataless-nodes.ts";
 import { BackupError } from "./errors.ts";
 import type { ClusterImage } from "./load.ts";
 import { isBeingDeleted } from "./splits.ts";
+import { COPIES_VERSION } from "../machine/common/versions.ts";
 
 /** What the operator states. */
 export interface RestoreChoices {

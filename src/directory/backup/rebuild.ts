@@ -4,7 +4,7 @@
  */
 
 import type { GroupId, LogIndex, LogTimeMs, Revision, Term } from "../../common/base/brands.ts";
-import { DURABILITY_VERSION, LINEAGE_VERSION } from "../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION, SERVED_VERSION } from "../../common/base/cluster-version.ts";
 import type { EntryMeta } from "../machine/group.ts";
 import { RootMachine } from "../machine/root/machine.ts";
 import { raiseTo } from "../machine/root/servers.ts";
@@ -22,7 +22,7 @@ export function emptyImage(
   cluster: ClusterRecord,
   maxVersion: number = DURABILITY_VERSION,
 ): ClusterImage {
-  const version = maxVersion < DURABILITY_VERSION ? LINEAGE_VERSION : DURABILITY_VERSION;
+  const version = maxVersion < DURABILITY_VERSION ? SERVED_VERSION : DURABILITY_VERSION;
   const root = new RootMachine();
   const serverIds = cluster.servers.map(({ serverId }) => serverId);
   root.apply(entry(1), { requestId: undefined, command: { kind: "initCluster", cluster } });

@@ -4,7 +4,6 @@ import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { Incarnation, LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
 import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { COPIES_VERSION, GROWTH_VERSION } from "../../../src/common/base/cluster-version.ts";
 import { ByteReader, byteString, encode } from "../../../src/common/base/codec.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
@@ -20,6 +19,7 @@ import { there } from "../../there.ts";
 import { drain, expectTotalRestore, framesOf, restore, sealed, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random/random-run.ts";
+import { COPIES_VERSION, GROWTH_VERSION } from "../../../src/directory/machine/common/versions.ts";
 
 const [COLUMNS_TAG, STAGED_TAG] = [220, 221];
 

@@ -5,7 +5,6 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { DURABILITY_VERSION } from "../../base/cluster-version.ts";
 import {
   chosenSettings,
   givenSettings,
@@ -36,7 +35,7 @@ import {
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
-import { inKeyspace, type Loose, type Need, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import { header } from "./common.ts";
 import { splitKeys } from "./imports.ts";
 import {
@@ -195,7 +194,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     scope: (request) => ({ keyspaces: [request.name] }),
     retry: "requestId",
     group: "root",
-    needs: (request) => unreleasedNeed(chosenSettings(withDefaultMinimum(request))),
+    needs: (request) => versionNeeded(chosenSettings(withDefaultMinimum(request))),
     onSplit: "unaffected",
     request: refined(
       message({
@@ -265,7 +264,7 @@ export const updateKeyspace: Rpc<
   scope: inKeyspace,
   retry: "requestId",
   group: "root",
-  needs: unreleasedNeed,
+  needs: versionNeeded,
   onSplit: "byHandler",
   request: refined(message(updateFields), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;
@@ -281,12 +280,6 @@ export const updateKeyspace: Rpc<
     return { ...input, leaseDurationMs, renewIntervalMs };
   },
 });
-
-/** Every cluster that serves clients has the settings of earlier versions. */
-function unreleasedNeed(given: OptionalSettings): Need | undefined {
-  const needed = versionNeeded(given);
-  return needed !== undefined && needed[0] >= DURABILITY_VERSION ? needed : undefined;
-}
 
 /** An update's request does not say the keyspace's kind, so its handler checks again. */
 export function tenantsFlaw(

@@ -3,9 +3,9 @@
  * replicas at which revision to compare their states.
  */
 
-import { MOVES_VERSION } from "../../../common/base/cluster-version.ts";
 import { struct } from "../../../common/base/codec.ts";
 import type { Feature } from "./feature.ts";
+import { MOVES_VERSION } from "./versions.ts";
 
 export interface DigestMarkTypes {
   readonly command: { readonly kind: "markDigest" };

@@ -6,13 +6,6 @@
 
 import type { GroupId, Revision } from "../../../common/base/brands.ts";
 import {
-  COPIES_VERSION,
-  GROWTH_VERSION,
-  KEYSPACE_FIELDS_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
-import {
   bool,
   brandedUint,
   byteString,
@@ -25,7 +18,7 @@ import {
   struct,
   uint,
 } from "../../../common/base/codec.ts";
-import { KEYSPACE_SETTINGS, SETTING_NAMES } from "../../../common/base/keyspace-settings.ts";
+import { type SettingName, SETTING_NAMES } from "../../../common/base/keyspace-settings.ts";
 import { lastOf, type Table, table } from "../common/snapshot/table.ts";
 import type { Copies, CreateKeyspace, Profile, UpdateKeyspace } from "../root/keyspace-commands.ts";
 import { policyOf, type RootState } from "../root/state.ts";
@@ -40,6 +33,13 @@ import {
   labelCodec,
   type PlacementPolicy,
 } from "../root/types.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  LINEAGE_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../common/versions.ts";
 
 const policy = struct<PlacementPolicy>({
   placement: oneOf(["manual", "auto"]),
@@ -148,9 +148,17 @@ export function inReleasedForm<Command extends CreateKeyspace | UpdateKeyspace>(
   return { ...released, profile: first === undefined ? undefined : profileOf(fields) };
 }
 
+const RELEASED_SETTINGS: ReadonlySet<SettingName> = new Set([
+  "placement",
+  "reassignAfterMs",
+  "requiredLabels",
+  "replicas",
+  "minInSync",
+  "repairAfterMs",
+] as const);
+
 function hasLaterSetting(fields: KeyspaceFields): boolean {
-  const given = SETTING_NAMES.filter((name) => fields[name] !== undefined);
-  return given.some((name) => KEYSPACE_SETTINGS[name].needs[0] >= KEYSPACE_FIELDS_VERSION);
+  return SETTING_NAMES.some((name) => fields[name] !== undefined && !RELEASED_SETTINGS.has(name));
 }
 
 function profileOf(fields: KeyspaceFields): Profile {
@@ -234,7 +242,7 @@ export function headsTable(load: { readonly add: Load; readonly put: Load }): Ta
 
 /** The keyspaces that a snapshot stores in the released tables. */
 function releasedKeyspaces(state: RootState): readonly KeyspaceRecord[] {
-  return state.version < KEYSPACE_FIELDS_VERSION ? state.keyspaces.toValues() : [];
+  return state.version < LINEAGE_VERSION ? state.keyspaces.toValues() : [];
 }
 
 /** A table with one record for each keyspace that has this group of fields. */

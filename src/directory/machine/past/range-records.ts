@@ -4,7 +4,6 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { GROWTH_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   byteString,
   type Codec,
@@ -25,6 +24,7 @@ import type { RangeList } from "../shard/ranges/store/range-list.ts";
 import type { MapDraft } from "../shard/keyspaces/map-draft.ts";
 import type { ColumnReaderOptions } from "../shard/keyspaces/range-columns.ts";
 import type { RecordDeclaration } from "../common/snapshot/table.ts";
+import { GROWTH_VERSION, PLACEMENT_VERSION } from "../common/versions.ts";
 
 /** Without its holder, which has records of its own. */
 interface StoredRange extends Pick<RangeStatus, "ownDeadlineMs" | "ownCapMs"> {

@@ -4,6 +4,9 @@
  * begins with a new command. The eleventh, for a restore without claims, is in highest-marks.ts.
  */
 
+import type { TableState } from "../common/snapshot/table.ts";
+import type { ShardState } from "../shard/state.ts";
+import { UNKNOWN_HOLDER } from "../shard/types.ts";
 import {
   COPIES_VERSION,
   GROWTH_VERSION,
@@ -11,10 +14,7 @@ import {
   MOVES_VERSION,
   NODE_NAMES_VERSION,
   PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
-import type { TableState } from "../common/snapshot/table.ts";
-import type { ShardState } from "../shard/state.ts";
-import { UNKNOWN_HOLDER } from "../shard/types.ts";
+} from "../common/versions.ts";
 
 /** Only the proposer checked the registry's limits. */
 export function hadNoRegistryLimits({ version }: TableState): boolean {

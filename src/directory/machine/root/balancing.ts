@@ -3,12 +3,12 @@
  * root, so they hold for every shard and outlast changes of leader.
  */
 
-import { MOVES_VERSION } from "../../../common/base/cluster-version.ts";
 import { bool, oneOf, optional, struct, uint } from "../../../common/base/codec.ts";
 import { mapTable } from "../common/snapshot/table.ts";
 import { refuse, type RootEvent, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import { BALANCE_MEASURES, type Balancing } from "./types.ts";
+import { MOVES_VERSION } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

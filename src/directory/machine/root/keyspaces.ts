@@ -6,13 +6,7 @@
 
 import type { GroupId, Revision } from "../../../common/base/brands.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import {
-  COPIES_VERSION,
-  DURABILITY_VERSION,
-  KEYSPACE_FIELDS_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -42,6 +36,12 @@ import {
   type KeyspaceRecord,
   keyspaceSettingsCodec,
 } from "./types.ts";
+import {
+  COPIES_VERSION,
+  LINEAGE_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {
@@ -107,7 +107,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
         ...RELEASED_CREATIONS.later,
         {
           tag: 241,
-          version: KEYSPACE_FIELDS_VERSION,
+          version: LINEAGE_VERSION,
           when: "fields",
           fields: struct({
             settings: keyspaceSettingsCodec,
@@ -126,7 +126,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
       ...RELEASED_UPDATES,
       later: [
         ...RELEASED_UPDATES.later,
-        { tag: 242, version: KEYSPACE_FIELDS_VERSION, when: "fields", fields: struct(update) },
+        { tag: 242, version: LINEAGE_VERSION, when: "fields", fields: struct(update) },
         {
           tag: 172,
           version: DURABILITY_VERSION,

@@ -4,7 +4,6 @@
  */
 
 import type { Incarnation } from "../../../common/base/brands.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -53,6 +52,7 @@ import {
   type ProcessStart,
 } from "./types.ts";
 import { hadNoRegistryLimits, pastNodesMax } from "../past/rules.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

@@ -7,12 +7,12 @@
  */
 
 import type { Incarnation, Revision } from "../../../common/base/brands.ts";
-import { COPIES_VERSION as version } from "../../../common/base/cluster-version.ts";
 import { brandedUint, struct, text, uint } from "../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState } from "../common/snapshot/table.ts";
 import { refuse, type RootEvent, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
+import { COPIES_VERSION as version } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

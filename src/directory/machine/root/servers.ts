@@ -6,12 +6,7 @@
  */
 
 import type { Revision, ServerId } from "../../../common/base/brands.ts";
-import {
-  FIRST_VERSION,
-  NODE_NAMES_VERSION,
-  PLACEMENT_VERSION,
-  SUPPORTED_VERSION,
-} from "../../../common/base/cluster-version.ts";
+import { FIRST_VERSION, SUPPORTED_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   brandedUint,
   list,
@@ -32,6 +27,7 @@ import {
   type ServerRecord,
   serverRecordCodec,
 } from "./types.ts";
+import { NODE_NAMES_VERSION, PLACEMENT_VERSION } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

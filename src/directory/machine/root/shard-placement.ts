@@ -5,12 +5,12 @@
  */
 
 import type { GroupId, ReplicaId, Revision, ServerId } from "../../../common/base/brands.ts";
-import { MOVES_VERSION as version } from "../../../common/base/cluster-version.ts";
 import { bool, brandedUint, list, optional, struct, uint } from "../../../common/base/codec.ts";
 import { mapTable } from "../common/snapshot/table.ts";
 import { refuse, type RootEvent, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import type { SettledMembers, ShardPlacement } from "./types.ts";
+import { MOVES_VERSION as version } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

@@ -4,12 +4,12 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../common/base/cluster-version.ts";
 import { brandedUint, struct, text } from "../../../common/base/codec.ts";
 import { mapTable, table } from "../common/snapshot/table.ts";
 import { refuse, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import { hadNoHomeShards } from "../past/rules.ts";
+import { MOVES_VERSION } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

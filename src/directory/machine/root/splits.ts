@@ -6,7 +6,6 @@
 import { defined } from "../../../common/base/assert.ts";
 import type { GroupId, Revision, ServerId } from "../../../common/base/brands.ts";
 import { bytesEqual } from "../../../common/base/bytes.ts";
-import { MOVES_VERSION as version } from "../../../common/base/cluster-version.ts";
 import {
   brandedUint,
   byteString,
@@ -24,6 +23,7 @@ import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import { type AbandonedSplit, type ShardSplit, SPLIT_PHASES } from "./types.ts";
 import { inheritPlacement } from "./shard-placement.ts";
 import { hadFirstGroupIds } from "../past/rules.ts";
+import { MOVES_VERSION as version } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

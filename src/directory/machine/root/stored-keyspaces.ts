@@ -3,7 +3,6 @@
  * its optional fields are spread over the tables of past/keyspace-forms.ts.
  */
 
-import { KEYSPACE_FIELDS_VERSION } from "../../../common/base/cluster-version.ts";
 import { struct } from "../../../common/base/codec.ts";
 import { type Table, table } from "../common/snapshot/table.ts";
 import { keyspaceFieldsCodec } from "./keyspace-fields.ts";
@@ -15,6 +14,7 @@ import {
   keyspaceHeadCodec,
   type KeyspaceRecord,
 } from "./types.ts";
+import { LINEAGE_VERSION } from "../common/versions.ts";
 
 const recordsTable = table<RootState, { kind: "record"; head: KeyspaceHead; rest: KeyspaceFields }>(
   {
@@ -23,12 +23,12 @@ const recordsTable = table<RootState, { kind: "record"; head: KeyspaceHead; rest
     records: {
       record: {
         tag: 241,
-        version: KEYSPACE_FIELDS_VERSION,
+        version: LINEAGE_VERSION,
         fields: struct({ head: keyspaceHeadCodec, rest: keyspaceFieldsCodec }),
       },
     },
     cut: ({ keyspaces, version }) =>
-      version < KEYSPACE_FIELDS_VERSION
+      version < LINEAGE_VERSION
         ? []
         : keyspaces
             .toValues()

@@ -2,16 +2,12 @@
  * The registry of storage nodes in a snapshot, and what its entries weigh in memory.
  */
 
-import {
-  COPIES_VERSION,
-  GROWTH_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
 import { struct, text, uint } from "../../../common/base/codec.ts";
 import type { FrozenMap } from "../../../common/base/collections/ordered-map.ts";
 import { isAboveAll, lastOf, mapTable, type Table, table } from "../common/snapshot/table.ts";
 import type { RootState } from "./state.ts";
 import { type Label, nodeProfileCodec, type NodeRecord, nodeRecordCodec } from "./types.ts";
+import { COPIES_VERSION, GROWTH_VERSION, PLACEMENT_VERSION } from "../common/versions.ts";
 
 /** What a string costs in memory beside its characters, about. */
 const TEXT_OVERHEAD_BYTES = 32;

@@ -13,7 +13,6 @@ import {
   type LogTimeMs,
   type Revision,
 } from "../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../common/base/cluster-version.ts";
 import { FeatureMachine } from "../common/feature-machine.ts";
 import type { RequestRefusal } from "../common/requests/request-ids.ts";
 import type { SnapshotForm } from "../common/snapshot/snapshot-form.ts";
@@ -32,6 +31,7 @@ import { resetShard, type ShardReset } from "./restore/reset.ts";
 import { EntryScope, ShardState } from "./state.ts";
 import { raiseVersion } from "./upgrade.ts";
 import { mustWaitForSpan } from "./split/feature.ts";
+import { MOVES_VERSION } from "../common/versions.ts";
 
 const FORM: SnapshotForm = { machine: "shard", firstNumber: 1 };
 

@@ -3,16 +3,13 @@
  * or stamp of a version shows that every server supports it.
  */
 
-import {
-  FIRST_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
+import { FIRST_VERSION } from "../../../common/base/cluster-version.ts";
 import { list, struct, uint } from "../../../common/base/codec.ts";
 import { type Table, table } from "../common/snapshot/table.ts";
 import type { EntryScope, ShardState } from "./state.ts";
 import { keyspaceTermsCodec, revisionCodec } from "./types.ts";
 import { markErasedHolders } from "../past/rules.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../common/versions.ts";
 
 type SecondVersionField =
   | "upgradedRevision"

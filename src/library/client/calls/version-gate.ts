@@ -4,7 +4,7 @@
  */
 
 import {
-  LINEAGE_VERSION,
+  SERVED_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
 } from "../../../common/base/cluster-version.ts";
@@ -28,7 +28,7 @@ export interface VersionGateOptions {
 export class VersionGate {
   readonly #options: VersionGateOptions;
   /** The highest that the cluster was seen to have. One that serves clients has at least this. */
-  #version: number = LINEAGE_VERSION;
+  #version: number = SERVED_VERSION;
 
   constructor(options: VersionGateOptions) {
     this.#options = options;

@@ -4,13 +4,13 @@
  * so that of several processes that start at the same moment exactly one gets the address.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { text, uint } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import type { RegisterNode } from "./register-node.ts";
 import { nodeProfile, type RootState } from "../state.ts";
 import { hadNoAddressClaims } from "../../past/rules.ts";
+import { GROWTH_VERSION } from "../../common/versions.ts";
 
 /** A node holds its addresses for this long without a session, so that it can open its first. */
 const STARTING_MS = 5_000;

@@ -4,12 +4,12 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { NODE_NAMES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { brandedUint, text } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import type { RootState } from "../state.ts";
 import { hadNoForgottenIds } from "../../past/rules.ts";
+import { NODE_NAMES_VERSION } from "../../common/versions.ts";
 
 /** The registry holds as many nodes, so it could not have kept more for a clean-up job either. */
 export const FORGOTTEN_NODES_MAX = 10_000;

@@ -5,7 +5,6 @@
  * that of two rivals that start at the same moment exactly one registers.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text } from "../../../../common/base/codec.ts";
 import {
   compareStrings,
@@ -18,6 +17,7 @@ import { nodeProfile, type RootState } from "../state.ts";
 import { registrationBytes } from "../stored-nodes.ts";
 import { isStarting } from "./address-claims.ts";
 import type { KeyRuleClaim, KeyRules } from "./register-node.ts";
+import { GROWTH_VERSION } from "../../common/versions.ts";
 
 export interface KeyRulesTaken {
   readonly kind: "keyRulesTaken";

@@ -4,11 +4,11 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { brandedUint, list, struct, text } from "../../../../common/base/codec.ts";
 import { hasOperatorSetting, NODES, type RemoveNode } from "../nodes.ts";
 import type { RootFeature } from "../state.ts";
 import { forgottenNodesTable, noteForgotten } from "./forgotten-nodes.ts";
+import { GROWTH_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface RootFeatures {

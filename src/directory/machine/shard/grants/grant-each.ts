@@ -4,7 +4,6 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { GRANT_EACH_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -19,6 +18,7 @@ import { refused, type ShardAnswer, type ShardResult } from "../answers.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { GrantChanges, type GrantItem, grantItemCodec, GRANTS, judgeItem } from "./grants.ts";
 import type { PackDone } from "./packs.ts";
+import { NODE_NAMES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -40,7 +40,7 @@ export const GRANT_EACH: ShardFeature<"grantEach"> = {
   commands: {
     grantEach: {
       tag: 181,
-      version: GRANT_EACH_VERSION,
+      version: NODE_NAMES_VERSION,
       fields: struct({
         clientId: text,
         seenRevision: brandedUint<Revision>(),

@@ -5,10 +5,10 @@
  * The ranges of a barred node lose their owner when they otherwise would, and stay unowned.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text, uint } from "../../../../common/base/codec.ts";
 import { perState, table } from "../../common/snapshot/table.ts";
 import type { ShardFeature, ShardState } from "../state.ts";
+import { GROWTH_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

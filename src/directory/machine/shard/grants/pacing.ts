@@ -6,13 +6,13 @@
  * the pace itself, and a dead node is granted nothing more.
  */
 
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, uint } from "../../../../common/base/codec.ts";
 import { table } from "../../common/snapshot/table.ts";
 import { grantAll } from "../ranges/ranges.ts";
 import { isHalted } from "../restore/witnesses.ts";
 import type { EntryScope, Session, ShardFeature, ShardState } from "../state.ts";
 import type { RangeSlot } from "../types.ts";
+import { MOVES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

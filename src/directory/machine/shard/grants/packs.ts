@@ -7,7 +7,6 @@
  */
 
 import { type Bytes, concatBytes } from "../../../../common/base/bytes.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ByteWriter, list, struct } from "../../../../common/base/codec.ts";
 import { Catalog, type MachineRequest } from "../../common/feature.ts";
 import type { Packer } from "../../group.ts";
@@ -19,6 +18,7 @@ import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { raiseVersion } from "../upgrade.ts";
 import { type Grant, GRANTS } from "./grants.ts";
 import { type GiveUp, OWNER_REPORTS, type TakeOver } from "./owner-reports.ts";
+import { COPIES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -3,7 +3,6 @@
  * and an import that is not committed expires by log time.
  */
 
-import { GROWTH_VERSION, MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { byteString, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { IMPORT_BYTES_MAX, importedBytes } from "../../../../common/base/import-size.ts";
 import { isAboveAll, lastOf, table } from "../../common/snapshot/table.ts";
@@ -24,6 +23,7 @@ import {
   type StagedRow,
 } from "../../past/range-records.ts";
 import { pastStagedRowsMax } from "../../past/rules.ts";
+import { GROWTH_VERSION, MOVES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -7,11 +7,6 @@
 
 import type { Revision } from "../../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
-import {
-  COPIES_VERSION,
-  GROWTH_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../../common/base/cluster-version.ts";
 import { bool, byteString, list, optional, struct, uint } from "../../../../common/base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { minInSyncOf, setMinInSync } from "../moves/in-sync.ts";
@@ -23,6 +18,7 @@ import { type ImportRow, MapDraft } from "./map-draft.ts";
 import { KEYSPACES_TABLE } from "./stored.ts";
 import { judgeReplacement } from "../split/seal.ts";
 import { adoptClaims } from "../restore/hooks.ts";
+import { COPIES_VERSION, GROWTH_VERSION, PLACEMENT_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -6,11 +6,6 @@
 
 import { defined } from "../../../../common/base/assert.ts";
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
-import {
-  GROWTH_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../../common/base/cluster-version.ts";
 import { bool, byteString, optional, struct, text } from "../../../../common/base/codec.ts";
 import { type Span, spansEqual, WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
@@ -39,6 +34,7 @@ import {
   RANGE_RECORDS,
   type RangeRecordOfPast,
 } from "../../past/range-records.ts";
+import { GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../common/versions.ts";
 
 type StoredKeyspace =
   | ({ readonly kind: "keyspace" } & Pick<Keyspace, "terms" | "everGranted" | "importedBy">)

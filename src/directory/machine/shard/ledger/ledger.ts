@@ -6,7 +6,6 @@
 import { defined } from "../../../../common/base/assert.ts";
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
-import { MOVES_VERSION as version } from "../../../../common/base/cluster-version.ts";
 import { byteString, ByteWriter, struct, uint } from "../../../../common/base/codec.ts";
 import { type Table, table, type TableState } from "../../common/snapshot/table.ts";
 import type { SplitId } from "../ranges/store/row-keys.ts";
@@ -19,6 +18,7 @@ import {
   recordCodec,
   RowWriter,
 } from "./records.ts";
+import { MOVES_VERSION as version } from "../../common/versions.ts";
 
 /** Replicas must agree on these two, so a change needs a new cluster version. */
 export const LEDGER_BYTES_MAX: number = 8 * 1024 * 1024;

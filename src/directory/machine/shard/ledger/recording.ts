@@ -4,7 +4,6 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { ShardCommand, ShardRequest } from "../commands.ts";
 import type { RecordChanges, ShardEvent, VisitBefore } from "../events.ts";
 import { opened } from "../ranges/store/range-rows.ts";
@@ -12,6 +11,7 @@ import type { EntryScope, ShardState } from "../state.ts";
 import { raiseVersion } from "../upgrade.ts";
 import { Ledger } from "./ledger.ts";
 import { type Heading, idOf, type LedgerCause } from "./records.ts";
+import { MOVES_VERSION } from "../../common/versions.ts";
 
 /** The commands that can raise a range's epoch to one that a node reported after a restore. */
 const RAISING_EPOCHS: ReadonlySet<string | undefined> = new Set([

@@ -3,7 +3,6 @@
  * owner itself should not keep the range.
  */
 
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { RangeOutcome } from "../grants/owner-reports.ts";
 import { sessionOf } from "../leases/leases.ts";
 import { isClosed, isSuperseded, keyspaceOf, ownerOf, setSuccessor } from "../ranges/ranges.ts";
@@ -17,6 +16,7 @@ import { isLost, isNeeded, keepsMinimum, liveMover } from "./in-sync.ts";
 import { abort, moverSession } from "./moves.ts";
 import { isBeforeCutover, MOVE_LIMITS, type MoveRecord } from "./records.ts";
 import { filterList, putByNode } from "./tables.ts";
+import { COPIES_VERSION } from "../../common/versions.ts";
 
 type Refusal = RangeOutcome["refused"];
 

@@ -3,12 +3,7 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import {
-  COPIES_VERSION,
-  DURABILITY_VERSION,
-  GROWTH_VERSION,
-  MOVES_VERSION as version,
-} from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -62,6 +57,7 @@ import {
 import { reportCopies } from "./reports.ts";
 import { noteOldCopies } from "./salvage.ts";
 import { afterRestore } from "./hooks.ts";
+import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION as version } from "../../common/versions.ts";
 
 const MOVE_BYTES = 256;
 

@@ -4,13 +4,13 @@
  * reporting the store. A shard split copies none of this, because the node reports it again.
  */
 
-import { NODE_NAMES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { mapTable } from "../../common/snapshot/table.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { liveSession } from "../ranges/ranges.ts";
 import type { ShardFeature, ShardState } from "../state.ts";
 import { type Owner, OWNER_FIELDS } from "../types.ts";
+import { NODE_NAMES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -3,7 +3,6 @@
  * lowered. The shard's leader chooses them, and the shard keeps law 38's minimum.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text } from "../../../../common/base/codec.ts";
 import type { ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
@@ -14,6 +13,7 @@ import { copyOf, retire } from "./copies.ts";
 import { setCopies } from "./copy-changes.ts";
 import { isNeeded } from "./in-sync.ts";
 import { DEFAULT_MOVE_OPTIONS } from "./records.ts";
+import { GROWTH_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -4,7 +4,6 @@
  * A split adds a second prefix. A merge can shorten the run without a gap, so it is recorded.
  */
 
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { uint } from "../../../../common/base/codec.ts";
 import { numberMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
@@ -12,6 +11,7 @@ import type { Keyspace, ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import { splitId, type SplitId } from "./store/row-keys.ts";
 import { hadNoMergeMarks } from "../../past/rules.ts";
+import { COPIES_VERSION } from "../../common/versions.ts";
 
 /** The ids of the keyspaces in which a merge has removed one of the first boundaries. */
 const mergedOf = perState(() => numberMap<number, number>());

@@ -10,7 +10,6 @@
  */
 
 import { type Epoch, type Revision, REVISION_INDEX_LIMIT } from "../../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, text, uint } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table, table } from "../../common/snapshot/table.ts";
@@ -20,6 +19,7 @@ import { epochCodec, type KeyspaceTerms, revisionCodec } from "../types.ts";
 import { claimsOf } from "./claims.ts";
 import { witnessesOf } from "./witnesses.ts";
 import { hadNoRestoreGuards } from "../../past/rules.ts";
+import { MOVES_VERSION } from "../../common/versions.ts";
 
 export interface RestorePoint {
   /** Of every grant up to this revision, the saved state tells who accepted it. */

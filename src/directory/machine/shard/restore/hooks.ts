@@ -4,13 +4,13 @@
  */
 
 import { type Epoch, revisionToEpoch } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type CarriedClaims, type Claim, claimsOf, type Segment } from "./claims.ts";
 import { gateOf, isRebuilding } from "./gate.ts";
 import { claimsIn, Holders } from "./holders.ts";
 import { verdictOf } from "./verdict.ts";
+import { COPIES_VERSION } from "../../common/versions.ts";
 
 /** A new keyspace continues one of its name that the restore has lost, if nodes reported one. */
 export function adoptClaims(state: ShardState, scope: EntryScope, keyspace: Keyspace): void {

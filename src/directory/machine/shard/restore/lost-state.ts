@@ -10,7 +10,6 @@ import {
   type Revision,
 } from "../../../../common/base/brands.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
-import { LINEAGE_VERSION as version } from "../../../../common/base/cluster-version.ts";
 import {
   brandedUint,
   byteString,
@@ -25,6 +24,7 @@ import { epochCodec } from "../types.ts";
 import { isCollectingReports } from "./gate.ts";
 import { addWitnesses } from "./halting.ts";
 import { type Witness, witnessCodec, WITNESSES_TABLE, witnessesOf } from "./witnesses.ts";
+import { LINEAGE_VERSION as version } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

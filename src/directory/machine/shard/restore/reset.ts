@@ -7,7 +7,6 @@
  */
 
 import { type Epoch, type Revision, revisionToEpoch } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { DELETED_KEPT, deleteKeyspace } from "../keyspaces/deletion.ts";
 import { NO_GRACE } from "../leases/grace.ts";
 import { orderPurge } from "../moves/cleanup.ts";
@@ -19,6 +18,7 @@ import { raiseVersion } from "../upgrade.ts";
 import { gateOf, type RestorePoint } from "./gate.ts";
 import { witnessesOf } from "./witnesses.ts";
 import { type Claim, claimsOf, type NameHistory } from "./claims.ts";
+import { COPIES_VERSION } from "../../common/versions.ts";
 
 export interface ShardReset extends RestorePoint {
   readonly awaitedNodeIds: readonly string[];

@@ -4,7 +4,6 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { GROWTH_VERSION as version } from "../../../../common/base/cluster-version.ts";
 import { struct, uint } from "../../../../common/base/codec.ts";
 import { numberMap, type OrderedMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState } from "../../common/snapshot/table.ts";
@@ -12,6 +11,7 @@ import { refused, type ShardResult } from "../answers.ts";
 import { isClosed, liveSession } from "../ranges/ranges.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState } from "../state.ts";
 import { type Owner, OWNER_FIELDS, revisionCodec } from "../types.ts";
+import { GROWTH_VERSION as version } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

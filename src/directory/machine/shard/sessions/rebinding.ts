@@ -5,13 +5,13 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, text } from "../../../../common/base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { claimsOf } from "../restore/claims.ts";
 import { gateOf, missingReports, restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState } from "../state.ts";
 import { type Holder, knownHolder, type RangeStatus, revisionCodec, sameHolder } from "../types.ts";
+import { COPIES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -8,7 +8,6 @@ import {
   type Revision,
   revisionToEpoch,
 } from "../../../../common/base/brands.ts";
-import { PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, list, struct, text, uint } from "../../../../common/base/codec.ts";
 import { numberMap } from "../../../../common/base/collections/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../../common/address-change.ts";
@@ -32,6 +31,7 @@ import {
 import { type Holder, type Owner, OWNER_FIELDS, type RangeSlot, revisionCodec } from "../types.ts";
 import { type LeaseTerm, leaseTermCodec, sessionRemainingMs, toLeaseTerm } from "./renewals.ts";
 import { SESSION_TABLES } from "./stored.ts";
+import { PLACEMENT_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

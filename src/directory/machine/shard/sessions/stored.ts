@@ -2,7 +2,6 @@
  * Sessions in a snapshot, and what a shard remembers of storage nodes beyond their sessions.
  */
 
-import { PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { numberMap } from "../../../../common/base/collections/ordered-map.ts";
 import { addressChangeCodec } from "../../common/address-change.ts";
@@ -12,6 +11,7 @@ import { remindOfStanding } from "../leases/leases.ts";
 import type { Extension, NewestIncarnation, Session, ShardState, Standing } from "../state.ts";
 import { holdChangeCodec } from "../ranges/record-codec.ts";
 import { type HoldChange, OWNER_FIELDS, renewalPairCodec, revisionCodec } from "../types.ts";
+import { PLACEMENT_VERSION } from "../../common/versions.ts";
 
 type SessionFields = Readonly<Omit<Session, "standings" | "held" | "changes" | "identity">>;
 type StoredStanding = Readonly<Omit<Standing, "reminder">>;

@@ -3,9 +3,9 @@
  * state. It is in the log so that it reaches every replica, and thus every node's watch.
  */
 
-import { GROWTH_VERSION as version } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text } from "../../../../common/base/codec.ts";
 import type { ShardFeature } from "../state.ts";
+import { GROWTH_VERSION as version } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -3,7 +3,6 @@
  * of many nodes at once, under stricter conditions, because no operator has asked for it.
  */
 
-import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct } from "../../../../common/base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { afterNodeRemoval } from "../moves/hooks.ts";
@@ -14,6 +13,7 @@ import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { knownHolder, type Owner, ownerCodec, type RangeStatus } from "../types.ts";
 import { fenceIncarnation } from "./node-removal.ts";
 import { isOnUnknownNode } from "./rebinding.ts";
+import { GROWTH_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

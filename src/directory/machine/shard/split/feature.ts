@@ -2,7 +2,6 @@
  * Shard splits as a feature of the shard: commands and stored state (decision 0047).
  */
 
-import { MOVES_VERSION as version } from "../../../../common/base/cluster-version.ts";
 import { list, optional, struct, uint } from "../../../../common/base/codec.ts";
 import { type Loader, table } from "../../common/snapshot/table.ts";
 import type { ShardCommand } from "../commands.ts";
@@ -30,6 +29,7 @@ import {
   SPLIT_SPAN_FIELDS,
   type SplitSpan,
 } from "./records.ts";
+import { MOVES_VERSION as version } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
