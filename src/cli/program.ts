@@ -2,19 +2,18 @@
 // everything that goes wrong. It knows no process, so that tests run it whole.
 import { styleText } from "node:util";
 import { Command, CommanderError, Option } from "commander";
-import { printableLine } from "../common/base/text/printable.ts";
+import { printableLine, printableLines } from "../common/base/text/printable.ts";
 import { EXIT } from "../common/wire/errors.ts";
 import { parseWaitMs, parseEndpoints } from "./flags/arguments.ts";
 import {
-  toJsonText,
   type Answer,
   type CliContext,
   type CommandModule,
   type CredentialFlags,
   type GlobalOptions,
   type TextSink,
+  toJsonText,
 } from "./context.ts";
-import { etcdHint } from "./messages/etcd-hints.ts";
 import {
   failureJson,
   failureLine,
@@ -23,9 +22,36 @@ import {
   type Failure,
 } from "./messages/failure.ts";
 import { addExamples, commandPath, commandWords, HELP_STYLE } from "./messages/help.ts";
-import { printableSink } from "./render/printable-sink.ts";
 import { warnOfRepeatedFlags } from "./flags/repeated-flags.ts";
 import { maskPasswords } from "../common/base/text/passwords.ts";
+
+/** The styles that the CLI uses: bold, red, green, yellow, and their ends. None can hide text. */
+const OWN_STYLE = new RegExp(`(${String.fromCodePoint(0x1b)}\\[(?:1|22|31|32|33|39)m)`);
+
+const NO_VALUES = "Cadastre stores who owns each key range, not values";
+const BY_NODES = "storage nodes renew their own leases";
+
+/** The longest match wins: "member list" before "member". */
+const HINTS: ReadonlyMap<string, string> = new Map([
+  ["member", "use `cadastre cluster members`, or see `cadastre cluster --help`"],
+  ["member list", "use `cadastre cluster members`"],
+  ["member add", "use `cadastre cluster add`"],
+  ["member promote", "use `cadastre cluster promote`"],
+  ["member remove", "use `cadastre cluster remove`"],
+  ["members", "use `cadastre cluster members`"],
+  ["move-leader", "use `cadastre cluster transfer-leader`"],
+  ["endpoint", "use `cadastre status`"],
+  ["health", "use `cadastre status`"],
+  ["cluster-health", "use `cadastre status`"],
+  ["alarm", "use `cadastre status`"],
+  ["get", `${NO_VALUES}; \`cadastre route KEY\` shows a key's owner`],
+  ["put", `${NO_VALUES}; \`cadastre grant\` assigns ranges to a node`],
+  ["del", `${NO_VALUES}; see \`cadastre release\` and \`cadastre keyspace delete\``],
+  ["txn", `${NO_VALUES}; \`cadastre grant\` assigns ranges to a node`],
+  ["lease", `${BY_NODES}; see \`cadastre node list\` and \`cadastre range list\``],
+  ["compaction", "servers compact their logs automatically"],
+  ["defrag", "servers reclaim disk space automatically"],
+]);
 
 /** What a run of the program is given of the world. */
 export interface CliWorld {
@@ -267,4 +293,36 @@ function colorOf(world: CliWorld, wanted: boolean): boolean {
 
 function columnsOf(world: CliWorld): number {
   return Math.min(world.stdout.columns ?? 80, 100);
+}
+
+// Hints for people who type etcdctl commands: each names the closest Cadastre command. They are
+// hints and not aliases, because the arguments and the output differ.
+
+/** `words` are the command words as typed. undefined if they are not a known etcdctl command. */
+function etcdHint(words: readonly string[]): string | undefined {
+  return HINTS.get(words.slice(0, 2).join(" ")) ?? HINTS.get(words[0] ?? "");
+}
+
+// The last step of all terminal output: control characters are escaped and the passwords of URLs
+// are masked, whichever verb wrote them. A sink cannot tell a verb's line feeds from a user's, so
+// tables, notes and failures escape those themselves, and so must any other line that holds free
+// text (`printableLine`).
+
+/** While `isData` is true, the text is a JSON answer, whose keys and labels must stay exact. */
+export function printableSink(
+  sink: TextSink,
+  hasColor: () => boolean,
+  isData: () => boolean = () => false,
+): TextSink {
+  return {
+    write: (given) => {
+      const text = isData() ? given : maskPasswords(given);
+      // Splitting by a capturing pattern puts the styles at the odd indexes.
+      const parts = hasColor() ? text.split(OWN_STYLE) : [text];
+      sink.write(parts.map((part, at) => (at % 2 === 1 ? part : printableLines(part))).join(""));
+    },
+    get columns() {
+      return sink.columns;
+    },
+  };
 }

@@ -1,6 +1,6 @@
 // Which Host headers pass, for a list as the configuration gives it.
 import { expect, test } from "vitest";
-import { isHostAllowed } from "../../src/directory/admin/hosts.ts";
+import { isHostAllowed } from "../../src/directory/admin/server.ts";
 import { loadConfig, loadHttp } from "../../src/directory/server/config/load.ts";
 import { there } from "../there.ts";
 

@@ -1,6 +1,6 @@
 // Partition numbers through splits, merges, shard splits and restores.
 import { expect, test } from "vitest";
-import { partitionOf } from "../../src/library/work/partition.ts";
+import { partitionOf } from "../../src/library/work/worker.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { expectedOf } from "../../src/library/client/expected-range.ts";
 import type { KeyspaceRecord } from "../../src/common/wire/api.ts";

@@ -1,7 +1,7 @@
 // Passwords in the URLs of messages: the masking itself, and each exit that uses it.
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
-import { printableSink } from "../../src/cli/render/printable-sink.ts";
+import { printableSink } from "../../src/cli/program.ts";
 import {
   maskCutPasswords,
   maskPasswords,

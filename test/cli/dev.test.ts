@@ -11,11 +11,11 @@ import {
   settleMarker,
   writeServerConfigs,
 } from "../../src/cli/verbs/dev/folder.ts";
-import { LineSplitter } from "../../src/cli/verbs/dev/line-splitter.ts";
+import { LineSplitter } from "../../src/cli/verbs/dev/child-server.ts";
 import { lockFolder } from "../../src/cli/verbs/dev/lock.ts";
 import { checkPortsFree, serverAddresses } from "../../src/cli/verbs/dev/ports.ts";
 import { isPaused, isRunning, processRef } from "../../src/cli/verbs/dev/processes.ts";
-import { commandWords, readyWords } from "../../src/cli/verbs/dev/ready-words.ts";
+import { commandWords, readyWords } from "../../src/cli/verbs/dev/run-dev.ts";
 import { createVoice } from "../../src/cli/verbs/dev/voice.ts";
 import { loadConfig } from "../../src/directory/server/config/load.ts";
 import { testFolder } from "../kit/folders.ts";

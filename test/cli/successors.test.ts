@@ -1,6 +1,6 @@
 // How long a server delays its stop, so that idle clients can learn where the others are (law 47).
 import { expect, test } from "vitest";
-import { Successors } from "../../src/cli/process/successors.ts";
+import { Successors } from "../../src/cli/process/serve-process.ts";
 import type { AdminStatus } from "../../src/directory/admin/port.ts";
 
 /** Each list has the members at one second, as `id@address`. Server 3 is the one that stops. */

@@ -6,7 +6,7 @@ import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { localRefusal } from "../../src/library/client/errors.ts";
 import { type Claim, failed, type RouteError } from "../../src/index.ts";
 import { ReceiptCopy } from "../../src/library/replication/owner/copies/receipt-copy.ts";
-import { answer as answerQuestion } from "../../src/library/replication/replica/answers.ts";
+import { answer as answerQuestion } from "../../src/library/replication/replica/receiver.ts";
 import { checkRangeMover, MemoryStore } from "../../src/testing/index.ts";
 import { there } from "../there.ts";
 import { TabledStore } from "./tabled-store.ts";

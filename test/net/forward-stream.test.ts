@@ -24,7 +24,6 @@ import { there } from "../there.ts";
 
 afterEach(closeAll);
 
-const OFFERS_NOTHING = { takesForwardMany: false, takesProbes: false };
 const PROBE = { method: "Vitals", isProbe: true };
 
 function applied(index: number, bytes = 0): ForwardAnswer {

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/common/base/brands.ts";
 import type { ForwardAnswer } from "../../src/directory/replica/ports.ts";
-import { OLD_LEADER_GRACE_MS } from "../../src/directory/replica/requests/forwards.ts";
+import { OLD_LEADER_GRACE_MS } from "../../src/directory/replica/requests/group-access.ts";
 import { appendOf } from "../kit/values.ts";
 import { accessOf } from "./cluster.ts";
 import { add } from "./counting-machine.ts";

@@ -3,7 +3,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { takeOverPromises } from "../../src/directory/server/process/promise-file.ts";
+import { takeOverPromises } from "../../src/directory/server/process/data-store.ts";
 import { NodeFileStore } from "../../src/common/disk/node-files.ts";
 import { testFolder } from "../kit/folders.ts";
 

@@ -27,10 +27,6 @@ export function isGenerated(filePath: string): boolean {
   return filePath.includes("/generated/");
 }
 
-function isTest(source: Source): boolean {
-  return source.path.startsWith("test/");
-}
-
 export function checkHeaders(sources: readonly Source[]): string[] {
   return sources.flatMap((source) => {
     const lines = source.text.replace(/^#!.*\n/, "").split("\n");

@@ -2,9 +2,8 @@
 // the cause, and no remedy needs a quorum that is missing.
 import { expect, test } from "vitest";
 import { textWidth } from "../../src/cli/render/table.ts";
-import { headline } from "../../src/cli/verbs/status/headline.ts";
+import { headline, statusText } from "../../src/cli/verbs/status/status-view.ts";
 import { allProblems } from "../../src/cli/verbs/status/problem-list.ts";
-import { statusText } from "../../src/cli/verbs/status/status-view.ts";
 import type { ServerId } from "../../src/common/base/brands.ts";
 import { ok } from "../../src/common/base/result.ts";
 import { VERDICTS } from "../../src/common/base/verdict.ts";

@@ -29,7 +29,7 @@ import { HoldTable } from "../../src/library/fence/leases/hold-table.ts";
 import { WatchView } from "../../src/library/fence/leases/watch-view.ts";
 import { KeyspaceKinds, withLayouts } from "../../src/library/fence/lineage/keyspace-kinds.ts";
 import { NodeHistory } from "../../src/library/fence/lineage/node-history.ts";
-import { withEpochs } from "../../src/library/fence/lineage/seen-epochs.ts";
+import { withEpochs } from "../../src/library/fence/lineage/node-lineage.ts";
 import { SeatEventQueue } from "../../src/library/fence/seat-events.ts";
 import { endpointOf } from "../../src/library/http-client/endpoint.ts";
 import { Holdings } from "../../src/library/replication/holdings/holdings.ts";

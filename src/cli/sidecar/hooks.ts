@@ -7,7 +7,7 @@
 import { toError } from "../../library/request/errors.ts";
 import { bytesToHex } from "../../common/base/bytes.ts";
 import { joinSpans, spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
-import type { Timers } from "../../library/client/ports.ts";
+import type { Clock, Timers } from "../../library/client/ports.ts";
 import { DELAYS, Retry } from "../../library/client/retry.ts";
 import { limited, linkAborts, onAbort } from "../../library/client/wait.ts";
 import type {
@@ -21,11 +21,11 @@ import type {
 import { FinalFlushError } from "../../library/node/ranges/failed-flushes.ts";
 import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
 import { callService, type Upstream } from "./call-service.ts";
-import { IncomingHooks } from "./incoming-hooks.ts";
 import { HOOKS_AT_ONCE } from "./limits.ts";
 import type { ServiceHealth, ServiceState } from "./service-health.ts";
 import { SpanQueue } from "./span-queue.ts";
-import { Unflushed } from "./unflushed.ts";
+import { randomUUID } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
 
 /** A service that does not know an event must not hold up the later ones for ever. */
 const NOTICE_ATTEMPTS = 3;
@@ -330,4 +330,110 @@ function abortedController(): AbortController {
   const controller = new AbortController();
   controller.abort();
   return controller;
+}
+
+// The hooks `incoming` and `cancelled`, with which one process of a service loads ranges before
+// they are handed over (law 54). All hooks share a path, so the process must ask for these first.
+// It keeps each result under an id, until an `acquired` or a `cancelled` names that id.
+
+interface IncomingHooksParts {
+  readonly atOnce: number;
+  /** Resolves when the earlier hooks for the range's keys have ended. */
+  readonly afterEarlier: (range: IncomingRange) => Promise<void>;
+  readonly post: (range: IncomingRange, preparation: string) => Promise<void>;
+  /** Never rejects. */
+  readonly cancel: (preparation: string) => Promise<void>;
+}
+
+class IncomingHooks {
+  isWanted = false;
+  readonly #parts: IncomingHooksParts;
+  /** These hooks have their own queue, because requests wait for the others. */
+  readonly #queue: SpanQueue;
+  readonly #ids = new WeakMap<object, string>();
+
+  constructor(parts: IncomingHooksParts) {
+    this.#parts = parts;
+    this.#queue = new SpanQueue(parts.atOnce);
+  }
+
+  /** Returns whether the service has just asked for the hooks. */
+  noteResponse({ "cadastre-events": events = "" }: IncomingHttpHeaders): boolean {
+    const names = String(events).toLowerCase().split(",");
+    if (this.isWanted || !names.some((name) => name.trim() === "incoming")) return false;
+    this.isWanted = true;
+    return true;
+  }
+
+  /** undefined: this process of the service has prepared nothing for the range. */
+  idOf({ prepared }: OwnedRange): string | undefined {
+    return prepared === undefined ? undefined : this.#ids.get(prepared as object);
+  }
+
+  readonly listener = async (range: IncomingRange): Promise<object> => {
+    const { afterEarlier, cancel, post } = this.#parts;
+    const { signal, span } = range;
+    const id = randomUUID();
+    await afterEarlier(range);
+    await this.#queue.run(span, async () => {
+      signal.throwIfAborted();
+      onAbort(signal, () => void this.#queue.run(span, () => cancel(id), true));
+      await post(range, id);
+    });
+    const result = {};
+    this.#ids.set(result, id);
+    return result;
+  };
+}
+
+// The ranges that a service has loaded and not flushed, so that a stop can name those whose flush
+// it has lost.
+
+class Unflushed {
+  readonly #loaded = new Map<string, OwnedRange>();
+  readonly #lost = new Map<string, OwnedRange>();
+  readonly #clock: Clock;
+  #goneAtMs = -Infinity;
+  #isStopping = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The ranges that have left, or whose process has ended, without a flush during the stop. */
+  get lost(): OwnedRange[] {
+    return [...this.#lost.values()];
+  }
+
+  /** A signal to all processes can end the service first, so the last `beforeMs` count too. */
+  beginStop(beforeMs: number): void {
+    if (!this.#isStopping && this.#clock.nowMs() - this.#goneAtMs > beforeMs) this.#lost.clear();
+    this.#isStopping = true;
+  }
+
+  /** A stop does not wait for a range to load. Such a range is never served, and needs no flush. */
+  onLoaded(range: OwnedRange, isPastFlush = false): void {
+    if (!isPastFlush || !this.#isStopping) this.#loaded.set(range.rangeId, range);
+  }
+
+  /** The range has been flushed, or its keys belong to other ranges of this node now. */
+  onSettled({ rangeId }: OwnedRange): void {
+    this.#loaded.delete(rangeId);
+  }
+
+  onLost(range: OwnedRange): void {
+    if (this.#loaded.delete(range.rangeId) && this.#isStopping)
+      this.#lost.set(range.rangeId, range);
+  }
+
+  onProcessGone(): void {
+    if (this.#loaded.size > 0) this.#goneAtMs = this.#clock.nowMs();
+    for (const [rangeId, range] of this.#loaded) this.#lost.set(rangeId, range);
+    this.#loaded.clear();
+  }
+
+  /** A crash from which the service has recovered is no part of a later stop. */
+  onNewProcess(): void {
+    if (!this.#isStopping) this.#lost.clear();
+  }
 }

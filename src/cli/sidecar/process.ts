@@ -15,13 +15,15 @@ import { isLoopback } from "../../directory/server/config/complete.ts";
 import { splitAddress } from "../../directory/server/config/schema.ts";
 import { limitHttpConnections } from "../../directory/server/transport/connection-limit.ts";
 import { systemClock } from "../../directory/server/transport/system.ts";
-import { checkPort } from "./check-port.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { type OwnerRouteOptions, withOwnerRoute } from "./owner-route.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { relayMsOf, type StopTimes } from "./stop-budget.ts";
 import { type FrontFacts, frontSurface, isReady, type ServiceFacts } from "./surface.ts";
 import { acceptsPlain } from "../../common/tls/mode.ts";
+import { connect } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { listenErrorOf } from "../../directory/admin/listen-error.ts";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 
@@ -173,4 +175,25 @@ function untilStop(signal: AbortSignal, { failed }: Backend): Promise<Error | un
     onAbort(signal, () => resolve(undefined));
     void failed?.then(resolve);
   });
+}
+
+// Finds out whether a port could be opened, without opening it. A load balancer goes on dialling a
+// sidecar that is restarting. It can repeat a write whose connection was refused, but not one whose
+// connection was accepted and then closed.
+
+/** Rejects with a ListenError if the port cannot be opened. */
+export async function checkPort(listen: string): Promise<void> {
+  const { host, port } = splitAddress(listen);
+  try {
+    const { address } = await lookup(host);
+    // Node binds without listening only for an outgoing connection. Port 0 leads nowhere.
+    const socket = connect({ localAddress: address, localPort: port, host: address, port: 0 });
+    socket.on("error", () => {});
+    await nextTurn();
+    const error: NodeJS.ErrnoException | null = socket.errored;
+    socket.destroy();
+    if (error?.syscall === "bind") throw error;
+  } catch (error) {
+    throw listenErrorOf(listen, "--listen", error);
+  }
 }

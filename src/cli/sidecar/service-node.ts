@@ -18,8 +18,7 @@ import { bypassError } from "./bypass.ts";
 import type { Upstream } from "./call-service.ts";
 import type { Command } from "./child/protocol.ts";
 import { Supervisor } from "./child/supervisor.ts";
-import { Hooks } from "./hooks.ts";
-import { reportLostFlushes } from "./lost-flushes.ts";
+import { Hooks, type RangeFields, spanText } from "./hooks.ts";
 import { MemoryGuard } from "./memory/memory-guard.ts";
 import {
   logMemoryRule,
@@ -32,6 +31,11 @@ import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
 import { leaveMsOf, type StopTimes } from "./stop-budget.ts";
 import type { ServiceFacts } from "./surface.ts";
+import { CliError } from "../messages/failure.ts";
+
+/** The plain log clips a value at 200 characters, and a hash range's span has 33. */
+const RANGES_PER_LINE = 5;
+const NAMED_MAX = 3;
 
 /** A planned restart counts as a fault after this time, and three times that of the first start. */
 const RESTART_MS = 30_000;
@@ -288,4 +292,28 @@ export class ServiceNode implements Backend {
     const fault = why === undefined ? undefined : { why, isCrash: this.#crash !== undefined };
     if (this.#node !== undefined) StorageNode.faults(this.#node).set(fault);
   }
+}
+
+// What a sidecar says when its stop has lost flushes.
+
+/** Logs every range, and returns the error with which to exit. undefined: there are none. */
+function reportLostFlushes(logger: Logger, lost: readonly RangeFields[]): Error | undefined {
+  if (lost.length === 0) return undefined;
+  for (let at = 0; at < lost.length; at += RANGES_PER_LINE) {
+    const some = lost.slice(at, at + RANGES_PER_LINE);
+    const ranges = some.map(({ rangeId }) => rangeId).join();
+    logger.error("flushLost", { ranges, spans: some.map(({ span }) => spanText(span)).join() });
+  }
+  const named = lost
+    .slice(0, NAMED_MAX)
+    .map(({ rangeId }) => rangeId)
+    .join(", ");
+  const more = lost.length > NAMED_MAX ? ` and ${lost.length - NAMED_MAX} more in the log` : "";
+  const ranges = `${lost.length === 1 ? "range" : "ranges"} ${named}${more}`;
+  return new CliError({
+    message: `the service did not flush ${ranges}, so unsaved changes may be lost`,
+    remedy:
+      "signal only the sidecar (with systemd, KillMode=mixed), and make sure that the " +
+      "releasing hook succeeds within --drain",
+  });
 }

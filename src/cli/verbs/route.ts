@@ -3,7 +3,13 @@
 import { Argument, type Command, Option } from "commander";
 import type { Bytes } from "../../common/base/bytes.ts";
 import type { Revision } from "../../common/base/brands.ts";
-import type { KeyspaceKind, LookupAnswer, ReadOptions } from "../../common/wire/api.ts";
+import type {
+  KeyspaceKind,
+  KeyspaceRecord,
+  LookupAnswer,
+  LookupAtAnswer,
+  ReadOptions,
+} from "../../common/wire/api.ts";
 import { EXIT } from "../../common/wire/errors.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { findKeyspace } from "./directory/keyspaces.ts";
@@ -12,13 +18,13 @@ import { type KeyOptions, placeKey, tokenOption } from "./directory/positions.ts
 import { resolveTidbForm } from "./directory/tidb-keys.ts";
 import { addExamples } from "../messages/help.ts";
 import { parsePastTime } from "./history/options.ts";
-import { printPastRoute } from "./history/past-route.ts";
 import { durationToText } from "../render/duration.ts";
-import { descriptorJson, readJson } from "../render/json.ts";
+import { descriptorJson, headerJson, readJson } from "../render/json.ts";
 import { type EitherKind, keyJson, keyText, spanText } from "../render/keys.ts";
 import { copiesText, incarnationText, ownerText } from "../render/owner.ts";
 import { countText, fieldLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
+import { eventJson, eventLine, pastRangeJson } from "./history/events.ts";
 
 interface RouteOptions extends KeyOptions {
   readonly consistency?: "linearizable" | "local";
@@ -147,4 +153,33 @@ function stalenessText(revisions: number, confirmedMsAgo: number | undefined): s
   return confirmedMsAgo === undefined
     ? `${behind}, never confirmed by a leader`
     : `${behind}, confirmed ${durationToText(confirmedMsAgo)} ago`;
+}
+
+// `cadastre route KEY --at` and `--at-revision`: who owned a key then, and the changes before and
+// after that moment.
+
+function printPastRoute(
+  context: CliContext,
+  { name, kind }: KeyspaceRecord,
+  { header, range, since, until }: LookupAtAnswer,
+): void {
+  context.print({
+    json: () => ({
+      range: { keyspace: name, ...pastRangeJson(range, kind) },
+      since: eventJson(since, kind),
+      until: eventJson(until, kind),
+      header: headerJson(header),
+    }),
+    text: () =>
+      fieldLines([
+        ["range", range.rangeId],
+        ["keyspace", name],
+        ["span", spanText(range.span, kind)],
+        ["epoch", String(range.epoch)],
+        ["owner", range.owner === undefined ? "UNOWNED" : incarnationText(range.owner)],
+        ["since", since === undefined ? "before the retained history" : eventLine(since)],
+        ["until", until === undefined ? "now" : eventLine(until)],
+      ]).join("\n"),
+  });
+  if (range.owner === undefined) context.setExitCode(EXIT.conflict);
 }

@@ -9,20 +9,38 @@ import {
   STATUS_CODES,
 } from "node:http";
 import { TLSSocket } from "node:tls";
-import type { Socket } from "node:net";
+import { isIPv4, isIPv6, type Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { Registry } from "prom-client";
 import { assert, InvariantError } from "../../common/base/assert.ts";
 import { reasonRow, type Reason } from "../../common/wire/errors.ts";
 import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";
-import { addConsoleRoutes, CONSOLE_ROUTES } from "./console.ts";
-import { isHostAllowed } from "./hosts.ts";
 import { listenErrorOf } from "./listen-error.ts";
 import { metricsText } from "./metrics.ts";
 import type { AdminPort, VerdictMetrics } from "./port.ts";
 import { statusToJson } from "./status-json.ts";
 import { addProcessMetrics } from "./process-metrics.ts";
 import { promptVerdict } from "./verdict-metrics.ts";
+import { readFile } from "node:fs/promises";
+import { PACKAGE_URL } from "../../common/package-root.ts";
+
+const FOLDER = new URL("dist/directory/console/", PACKAGE_URL);
+
+const CONSOLE_ROUTES: Readonly<Record<string, readonly [file: string, type: string]>> = {
+  "/": ["index.html", "text/html"],
+  "/console.js": ["console.js", "text/javascript"],
+  "/console.css": ["console.css", "text/css"],
+  "/console.svg": ["console.svg", "image/svg+xml"],
+};
+
+const HEADERS = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  "x-content-type-options": "nosniff",
+  "referrer-policy": "no-referrer",
+  "cache-control": "no-cache",
+};
 
 export interface AdminServerOptions {
   /** Port 0 takes a free one. */
@@ -320,4 +338,35 @@ function pathOf(url: string): string {
 /** No route has a schema, and fastify's own compilers would load Ajv at every start. */
 function noSchemas(): never {
   throw new Error("the admin server compiles no schemas; check the input in the route");
+}
+
+// Serves the web console's files from the build. They hold no data, so anyone may fetch them; the
+// page then reads the JSON API with the visitor's own credential.
+
+function addConsoleRoutes(app: FastifyInstance): void {
+  for (const [route, [file, type]] of Object.entries(CONSOLE_ROUTES)) {
+    app.get(route, async (_request, reply) => {
+      const content = await readFile(new URL(file, FOLDER));
+      return reply.headers(HEADERS).type(`${type}; charset=utf-8`).send(content);
+    });
+  }
+}
+
+// The check of the Host header, against DNS rebinding. A web page whose own name has been made to
+// resolve to this server may read its answers, but the browser still sends that name. No foreign
+// page has an IP address of ours or `localhost` as its name, so those always pass.
+
+/** `allowed` holds names, `*.DOMAIN` or `*`. The port is ignored, because a tunnel changes it. */
+export function isHostAllowed(header: string | undefined, allowed: readonly string[]): boolean {
+  // Every browser sends the header.
+  if (header === undefined) return true;
+  const host = canonical(header.replace(/:\d*$/, ""));
+  if (host === "localhost" || isIPv4(host) || isIPv6(host.replace(/^\[(.*)\]$/, "$1"))) return true;
+  return allowed
+    .map(canonical)
+    .some((name) => (name.startsWith("*") ? host.endsWith(name.slice(1)) : host === name));
+}
+
+function canonical(name: string): string {
+  return name.toLowerCase().replace(/\.$/, "");
 }

@@ -55,7 +55,9 @@ import type { FetchCall, SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { knownStore, refusalByStores } from "./connect/standing.ts";
 import { noteIfDisplaced, refusalOfCaller, refusalOfStranger } from "./connect/strangers.ts";
 import { serverOptions } from "./tuning.ts";
-import { StrayConnections } from "./connect/stray-connections.ts";
+import type { Socket } from "node:net";
+
+const STRAYS_MAX = 32;
 
 export interface PeerServerOptions {
   readonly listen: string;
@@ -377,4 +379,30 @@ function malformed(error: InvalidArgument): Refusal {
 
 function hostOf(remote: string): string {
   return remote.slice(0, remote.lastIndexOf(":"));
+}
+
+// Connections to the peer port that have made no peer call: clients with the wrong port, probes.
+// Only the newest are kept, so that they cannot use up the descriptors that the log needs. A peer
+// calls as soon as it has connected.
+
+class StrayConnections {
+  /** By remote address, oldest first. */
+  readonly #sockets = new Map<string, Socket>();
+
+  add(socket: Socket): void {
+    const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+    this.#sockets.set(remote, socket);
+    socket.once("close", () => {
+      if (this.#sockets.get(remote) === socket) this.#sockets.delete(remote);
+    });
+    for (const [oldest, stray] of this.#sockets) {
+      if (this.#sockets.size <= STRAYS_MAX) return;
+      this.#sockets.delete(oldest);
+      stray.destroy();
+    }
+  }
+
+  noteCall(call: { getPeer(): string }): void {
+    this.#sockets.delete(call.getPeer());
+  }
 }

@@ -8,8 +8,7 @@
 
 import { type GroupId, type Revision, ROOT_GROUP } from "../../common/base/brands.ts";
 import type * as api from "../../common/wire/api.ts";
-import type { CallOptions } from "./calls/call.ts";
-import { Caller } from "./calls/caller.ts";
+import type { CallDependencies, CallOptions, CallSpec } from "./calls/call.ts";
 import type { ClientOptions } from "./options/client-options.ts";
 import { noSuchKeyspace } from "./errors.ts";
 import { type MethodCore, readStatus, stubs } from "./methods.ts";
@@ -38,7 +37,6 @@ import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./calls/seen-revisions.ts";
 import { ServerSearch } from "./server-search.ts";
 import { Servers } from "./servers.ts";
-import { type ReadStatus, shareStatusReads } from "./calls/status-reads.ts";
 import { warnOfSpan } from "./options/unknown-fields.ts";
 import { VersionGate } from "./calls/version-gate.ts";
 import { type WatchContext, watchFrames, type WatchOptions } from "./watch/watch.ts";
@@ -46,6 +44,15 @@ import { CallWindow } from "./calls/window.ts";
 import { readKeyspace } from "./shards/keyspace-list.ts";
 import { ShardMapCache } from "./shards/map-cache.ts";
 import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
+import { AnswerTimes } from "./calls/answer-times.ts";
+import type { Headed } from "./calls/attempt.ts";
+import { RunningCall } from "./calls/running-call.ts";
+import type { ClusterStatus } from "../../common/wire/api.ts";
+import type { Clock, Timers } from "./ports.ts";
+import { limited } from "./wait.ts";
+
+/** A deadline may be longer than a timer can hold. */
+const WAIT_MS_MAX = 60_000;
 
 const DEFAULT_DEADLINE_MS = 5_000;
 const SERVERS = new WeakMap<Client, Servers>();
@@ -332,4 +339,48 @@ export class Client {
       this.#seen.observe(group, revision, group === caughtUpGroup);
     }
   }
+}
+
+// Makes the calls of one client, which share what was measured of the servers' answers.
+
+class Caller {
+  readonly #with: CallDependencies;
+  readonly #times: AnswerTimes;
+
+  constructor(dependencies: CallDependencies) {
+    this.#with = dependencies;
+    this.#times = new AnswerTimes(dependencies.clock);
+  }
+
+  async call<Answer extends Headed>(spec: CallSpec<Answer>, options: CallOptions): Promise<Answer> {
+    return new RunningCall(this.#with, this.#times, spec, options).run();
+  }
+}
+
+// The status reads that come before a call, for a recent revision or the cluster's version. A burst
+// of calls shares one, because a unary read for each would cost the servers more than the calls do.
+
+type ReadStatus = (group: GroupId, options: CallOptions) => Promise<ClusterStatus>;
+
+/** A caller keeps half of its time for a read of its own, so its error is never another's. */
+function shareStatusReads(
+  { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
+  defaultDeadlineMs: number,
+  read: ReadStatus,
+): ReadStatus {
+  const running = new Map<GroupId, Promise<ClusterStatus | undefined>>();
+  return async (group, options) => {
+    const shared = running.get(group);
+    if (shared === undefined) {
+      const own = read(group, options).finally(() => running.delete(group));
+      const settled = own.catch(() => undefined);
+      running.set(group, settled);
+      return own;
+    }
+    const { deadlineMs = defaultDeadlineMs, signal } = options;
+    const endMs = clock.nowMs() + deadlineMs;
+    const joined = await limited(shared, timers, Math.min(deadlineMs / 2, WAIT_MS_MAX), signal);
+    if (joined.kind === "answered" && joined.value !== undefined) return joined.value;
+    return read(group, { ...options, deadlineMs: Math.max(0, endMs - clock.nowMs()) });
+  };
 }

@@ -5,7 +5,7 @@
  */
 
 import { crc32c } from "../../common/base/crc32c.ts";
-import type { Incarnation } from "../../common/base/brands.ts";
+import type { GroupId, Incarnation } from "../../common/base/brands.ts";
 import { utf8ToBytes } from "../../common/base/bytes.ts";
 import type { Key, WithKey } from "../../common/base/key.ts";
 import { Prng } from "../../common/base/prng.ts";
@@ -24,11 +24,9 @@ import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
 import { KeyPositions } from "./guard/key-positions.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
-import { closeSessions, handRangesOver } from "./leaving.ts";
 import { withLineage } from "./lineage/admission.ts";
 import { LoadMeter, type StoreUsage } from "./load/load-meter.ts";
 import { reportLoads } from "./load/load-reporter.ts";
-import { pauseJudge } from "./pause-judge.ts";
 import { registerProcess } from "./registration.ts";
 import { type SeatHold, toSeatHold } from "./seat-hold.ts";
 import {
@@ -49,6 +47,15 @@ import {
 } from "./seat-options.ts";
 import { checkServed } from "./served-keyspaces.ts";
 import { UnknownEpochs } from "./guard/unknown-epochs.ts";
+import { GUARD_MS } from "../../common/base/time/lease-timing.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
+
+/** Below the 30 s that Kubernetes and most service managers allow before SIGKILL. */
+const LEAVE_MS = 20_000;
+/** A cluster that does not answer within this is not waited for. */
+const CALL_MS = 3_000;
+/** Enough for one commit. Closing only saves the next process a wait, so it must be quick. */
+const CLOSE_MS = 500;
 
 export const DRAIN_MS = 5_000;
 
@@ -394,4 +401,79 @@ export class Seat {
     this.#emit({ kind: "stopped", reason, message });
     this.#queue.end();
   }
+}
+
+// Warns of leases that are too short for the pauses of this process. A lease must outlast three
+// pauses: one at each end of a renewal, and one in the next.
+
+/**
+ * Returns the check to run after each renewal. It warns of every pause that has outlasted a lease,
+ * and of a shorter one only if that is the longest that it has warned of.
+ */
+function pauseJudge(
+  readLongestPauseMs: (() => number) | undefined,
+  groups: readonly GroupSeat[],
+  emit: (event: TimelessSeatEvent) => void,
+): () => void {
+  let recordMs = 0;
+  let lastLeaseMs = Infinity;
+  return () => {
+    if (readLongestPauseMs === undefined) return;
+    const longestPauseMs = readLongestPauseMs();
+    const heldMs = Math.min(...groups.map((group) => group.session.shortestLeaseMs()));
+    // The pause may have cost the node its ranges.
+    const leaseMs = Math.min(heldMs, lastLeaseMs);
+    lastLeaseMs = heldMs;
+    if (leaseMs >= 3 * longestPauseMs + GUARD_MS) return;
+    if (longestPauseMs <= recordMs && longestPauseMs < leaseMs) return;
+    recordMs = Math.max(recordMs, longestPauseMs);
+    emit({ kind: "pausesTooLong", longestPauseMs, leaseMs });
+  };
+}
+
+// The first and last steps of a graceful shutdown. First the node asks to be drained, and waits
+// while the planner hands its ranges to other nodes, by ordinary hand-overs (hand-over.ts). Last,
+// when it has stopped serving and renewing, it closes its sessions.
+
+/** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
+async function handRangesOver(
+  { client, clock, timers, users }: Pick<SeatOptions, "client" | "clock" | "timers" | "users">,
+  owner: Owner,
+  timeoutMs: number | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  if (signal.aborted) return;
+  users?.onLeaving?.(timeoutMs ?? LEAVE_MS, timeoutMs !== undefined);
+  let sinceMs = clock.nowMs();
+  const limits = { deadlineMs: Math.min(CALL_MS, timeoutMs ?? CALL_MS), signal };
+  await client.ownership.drainNode(owner, limits);
+  // A shard that does not answer hands nothing over, so it is not waited for.
+  const request = { nodeId: owner.nodeId, allowPartial: true };
+  // Two looks in a row: a plan that was made before the drain may still grant this node a range.
+  const retry = new Retry(DELAYS.urgent, { timers }, signal);
+  let emptyLooks = 0;
+  await retry.until(async () => {
+    // The limit is for other nodes, so it starts again while this node's own flushes are queued.
+    if (users?.isFlushing === true) sinceMs = clock.nowMs();
+    if (clock.nowMs() >= sinceMs + (timeoutMs ?? LEAVE_MS)) return "timedOut";
+    const node = await client.ownership.describeNode(request, limits);
+    emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
+    return emptyLooks === 2 || node.incarnation !== owner.incarnation ? "left" : undefined;
+  });
+}
+
+/**
+ * Never throws: a session that is not closed expires. That happens in a shard that is down, and
+ * after a grant that came too late to be released. Such a grant is left alone, because a clone of
+ * this process may be serving it.
+ */
+async function closeSessions(
+  { client }: Pick<SeatOptions, "client">,
+  owner: Owner,
+  groups: readonly GroupId[],
+): Promise<void> {
+  const limits = { deadlineMs: CLOSE_MS };
+  await Promise.allSettled(
+    groups.map((group) => client.ownership.closeSession({ owner, group }, limits)),
+  );
 }

@@ -6,18 +6,21 @@
  */
 
 import type { ClientRequest as NodeRequest, IncomingMessage } from "node:http";
-import type { Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import { Socket } from "node:net";
+import { type Duplex, Readable } from "node:stream";
 import { EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { defer } from "../client/grpc/event-loop.ts";
 import { type Connection, type ConnectionUser, hangUp } from "./connection.ts";
-import { keepEarlyResponse } from "./early-response.ts";
 import type { Pool } from "./pool.ts";
 import { fieldsToTexts, type ResponseHead } from "./response-head.ts";
 import { canRunUndici, nativeClientRequest } from "./surroundings.ts";
-import type { Endpoint, ExchangeHandler, OutgoingRequest } from "./types.ts";
+import type { BodySink, Endpoint, ExchangeHandler, OutgoingRequest } from "./types.ts";
 import { BODY_METHODS } from "./undici.ts";
-import { Upload } from "./upload.ts";
+
+/** The headers wait so long for the first bytes of the body, with which undici sends them. */
+const FIRST_BYTES_MS = 100;
+
+const prepared = new WeakSet<Socket>();
 
 /** The codes with which undici rejects a request before it sends anything. */
 const UNSUPPORTED: ReadonlySet<unknown> = new Set([
@@ -253,4 +256,74 @@ function keepAliveHeaders({ body, headers, isStreamed, method }: OutgoingRequest
   if (lacksBody && lacks(/^content-length$/i)) list.push("Content-Length", "0");
   if (lacks(/^connection$/i)) list.push("Connection", "keep-alive");
   return list;
+}
+
+// A server that rejects an upload often answers and closes without reading the rest. Our next write
+// then fails, and Node would destroy the socket with the answer still unread in it.
+
+type Done = (error?: NodeJS.ErrnoException | null) => void;
+
+/** Reports a write to a closed peer only after all that the peer has sent was read. */
+function keepEarlyResponse(socket: unknown): void {
+  if (!(socket instanceof Socket) || prepared.has(socket)) return;
+  prepared.add(socket);
+  // Node leaves a socket without a listener if an upload fails after its response has ended.
+  socket.on("error", () => {});
+  for (const name of ["_write", "_writev"]) {
+    const write = Reflect.get(socket, name) as (...args: unknown[]) => void;
+    Reflect.set(socket, name, (...args: unknown[]) => {
+      const done = args.pop() as Done;
+      write.call(socket, ...args, (error: Parameters<Done>[0]) => {
+        const isClosed = error?.code === "EPIPE" || error?.code === "ECONNRESET";
+        if (!isClosed || !socket.readable) return done(error);
+        // The error goes first, or Node would take a body without a length for complete.
+        socket.prependOnceListener("end", () => socket.emit("error", error));
+      });
+    });
+  }
+}
+
+// A streamed request body on its way to an HTTP client, with backpressure. It outlives the stream
+// that a client reads, so a request can change its connection until the first byte is written.
+
+class Upload implements BodySink {
+  needsDrain = false;
+  onDrain: (() => void) | undefined;
+  isEnded = false;
+  readonly #onStalled: () => void;
+  #stream: Readable | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** `onStalled` is called if the writer has asked for the headers to go, and no body follows. */
+  constructor(onStalled: () => void) {
+    this.#onStalled = onStalled;
+  }
+
+  /** Replaces the previous stream, to which nothing must have been written. */
+  newStream(): Readable {
+    const read = (): void => {
+      if (!this.needsDrain) return;
+      this.needsDrain = false;
+      this.onDrain?.();
+    };
+    // The exchange hears of a failure from its socket.
+    return (this.#stream = new Readable({ read }).on("error", () => {}));
+  }
+
+  write(chunk: Uint8Array): void {
+    if (chunk.length === 0) return void (this.#timer = setTimeout(this.#onStalled, FIRST_BYTES_MS));
+    this.stopWaiting();
+    if (this.#stream?.push(chunk) === false) this.needsDrain = true;
+  }
+
+  end(): void {
+    this.stopWaiting();
+    this.isEnded = true;
+    this.#stream?.push(null);
+  }
+
+  stopWaiting(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
 }

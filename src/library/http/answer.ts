@@ -4,7 +4,7 @@
  */
 
 import { type IncomingHttpHeaders, IncomingMessage } from "node:http";
-import type { Readable } from "node:stream";
+import { finished, type Readable } from "node:stream";
 import { ok, type Result } from "../../common/base/result.ts";
 import { refusalToHttp } from "../client/http-signals.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
@@ -16,7 +16,6 @@ import { isIdempotentMethod } from "../node/repeats.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../request/context.ts";
 import { type RequestPath, type Start, STRAY_WRITE } from "../node/request-path.ts";
 import { digestOf, isChosenId, isComparable, routeOf } from "../request/operation.ts";
-import { collectBody } from "./body.ts";
 import { callerOf, isDenial, type Sender } from "./caller.ts";
 import {
   ANSWERED_HEADER,
@@ -210,4 +209,39 @@ function patienceOf(request: HttpRequest): Patience {
     timeoutMs: timeoutMs > 0 ? Math.min(timeoutMs, TIMEOUT_MS_MAX) : undefined,
     isAbandoned: () => request.socket?.destroyed === true,
   };
+}
+
+// Reads the body of an HTTP request into memory, up to a limit. Nothing beyond the limit is
+// buffered.
+
+/**
+ * Calls one of the two functions, once. `onBody` gets undefined as soon as the body exceeds the
+ * limit, and the rest is discarded so that the peer can finish sending and read our answer.
+ */
+export function collectBody(
+  stream: Readable,
+  bytesMax: number,
+  onBody: (body: Buffer | undefined) => void,
+  onBroken: (error: Error) => void,
+): void {
+  let chunks: Buffer[] | undefined = [];
+  let bytes = 0;
+  const end = (error?: Error | null): void => {
+    if (chunks === undefined) return;
+    const all = chunks;
+    chunks = undefined;
+    if (error) onBroken(error);
+    else onBody(bytes > bytesMax ? undefined : Buffer.concat(all));
+  };
+  stream.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes > bytesMax) end();
+    else chunks?.push(chunk);
+  });
+  // `finished` is costly, so it only judges a stream that is over without our having seen its end.
+  const onOver = (): void => {
+    if (chunks !== undefined) finished(stream, end);
+  };
+  stream.on("end", end).on("error", end).on("close", onOver);
+  if (!stream.readable) onOver();
 }

@@ -18,7 +18,7 @@ import type { Seat } from "../fence/seat.ts";
 import type { SeatEvent } from "../fence/seat-events.ts";
 import { positionOf } from "../../common/keys/position.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { checkClaim, checkClaims, type Claim } from "../request/claim.ts";
+import { checkClaim, checkClaims, type Claim, keyToHeader } from "../request/claim.ts";
 import { checkLimits, toError } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
 import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
@@ -46,7 +46,6 @@ import type {
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "../node/join-options.ts";
 import { misplacedRangeWarner } from "../node/misplaced-ranges.ts";
-import { asNestedRun } from "./nested-run.ts";
 import type { RestartTurns } from "../node/life/restart-turns.ts";
 import type { ServiceFaults } from "../node/life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "../node/open-node.ts";
@@ -57,6 +56,8 @@ import type { RangeTable } from "../node/ranges/range-table.ts";
 import type { RequestContext, RunOptions, Some } from "../request/context.ts";
 import { RequestPath } from "../node/request-path.ts";
 import { shownError } from "../observe/shown-error.ts";
+import { callInChain, isInChain } from "../request/call-chain.ts";
+import { isWithdrawable, RunningHandler } from "../request/running-handler.ts";
 
 const warnOfLeaveOptions = optionCheck<NonNullable<Parameters<StorageNode["leave"]>[0]>>("leave", {
   timeoutMs: true,
@@ -397,4 +398,35 @@ function onFirstListener(emitter: EventEmitter, event: string, run: () => void):
     emitter.off("newListener", look);
     run();
   });
+}
+
+// `node.run` and `node.runAll` inside a handler. Such a run is a nested write unless it is
+// read-only or has an operation id, and it is in the handler's call chain if the handler awaits it.
+
+type Start<T> = (
+  claims: readonly Claim[],
+  parent: RunningHandler | undefined,
+) => Promise<Result<T, Refusal>>;
+
+/** Calls `start` with the claims that the run is to use. Outside a handler, they are as given. */
+function asNestedRun<T>(
+  given: readonly Claim[],
+  { readOnly, scope = "" }: Pick<RunOptions, "readOnly" | "scope">,
+  start: Start<T>,
+): Promise<Result<T, Refusal>> {
+  const parent = RunningHandler.current();
+  const checked = parent && checkClaims(given);
+  if (parent === undefined || checked?.ok !== true) return start(given, undefined);
+  const [first, ...others] = checked.value;
+  const keys = checked.value.map(({ key, keyspace }) => `${keyspace}/${keyToHeader(key)}`);
+  const isWrite = readOnly !== true && first.operationId === undefined;
+  const write = isWrite ? parent.startWrite(JSON.stringify([keys, scope])) : undefined;
+  const ids = write && { operationId: write.operationId, operationAgeMs: write.operationAgeMs };
+  const run = async (chainOf?: () => string): Promise<Result<T, Refusal>> => {
+    const callChain = chainOf?.() ?? first.callChain;
+    const result = await start([{ ...first, ...ids, callChain }, ...others], parent);
+    if (!result.ok && isWithdrawable(result.error.reason)) write?.withdraw();
+    return result;
+  };
+  return isInChain(parent) ? callInChain(parent, run) : run();
 }

@@ -9,6 +9,7 @@ import { COPIES_PROTOCOL } from "../../common/base/cluster-version.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import { Waker } from "../client/wait.ts";
 import type {
+  AwaitedCopies,
   CheckInAnswer,
   Deletion,
   DeletionRef,
@@ -16,10 +17,8 @@ import type {
 } from "../../common/wire/api.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
 import { type Holding, isComplete, isOutdated } from "./holdings/holding.ts";
-import { AwaitedCopiesCensus } from "./owner/awaited-copies.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
-import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
 import type { ReplicationParticipant } from "./owner/participant.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { ReplicatedRange } from "./owner/replicated-range.ts";
@@ -29,6 +28,13 @@ import type { StoreAcceptance } from "./store/acceptance.ts";
 import { damageIn } from "./store/damage.ts";
 import { keptCopies } from "./store/kept-copies.ts";
 import { StoreError } from "./store/watched-store.ts";
+import { compareStrings } from "../../common/base/collections/ordered-map.ts";
+
+/** What one check-in may list. */
+const EMPTY_RANGES_MAX = 1_000;
+
+/** A check-in takes no more. */
+const LISTED_MAX = 64;
 
 const CHECK_IN_MS = 1_000;
 const FINDINGS_MAX = 100;
@@ -249,4 +255,68 @@ function toReported({ epoch, keyspace, span }: Holding): ReportHoldingsRequest["
 
 function nameOf({ deletionId, rangeId }: DeletionRef): string {
   return `${rangeId}/${deletionId}`;
+}
+
+// The owned ranges whose requests wait for a member that does not answer, for `cadastre status`.
+
+class AwaitedCopiesCensus {
+  #lastNames: ReadonlySet<string> = new Set();
+
+  /** Only a wait that the last call found too is listed, because most end within a moment. */
+  take(owned: readonly ReplicatedRange[], group: GroupId): AwaitedCopies[] | undefined {
+    const found = new Map<string, AwaitedCopies>();
+    for (const replicated of owned) {
+      const { keyspace } = replicated.descriptor;
+      for (const nodeId of replicated.members.group === group ? awaitedIdsOf(replicated) : []) {
+        const name = `${keyspace} ${nodeId}`;
+        found.set(name, { keyspace, nodeId, rangeCount: (found.get(name)?.rangeCount ?? 0) + 1 });
+      }
+    }
+    const lasting = [...found].flatMap(([name, one]) => (this.#lastNames.has(name) ? one : []));
+    this.#lastNames = new Set(found.keys());
+    return lasting.length === 0 ? undefined : lasting.slice(0, LISTED_MAX);
+  }
+}
+
+/**
+ * An owner that is not ready waits to compare its data. One that is ready waits for a member that
+ * may lack a write, if the keyspace's minimum keeps that member listed.
+ */
+function awaitedIdsOf({ hasEnded, isReady, members, wroteAt }: ReplicatedRange): string[] {
+  const awaited = members.fellows.filter(
+    ({ acknowledged, link }) => link.isLost && (!isReady || acknowledged < wroteAt),
+  );
+  if (hasEnded || (isReady && awaited.length <= members.spareCount)) return [];
+  return awaited.map(({ name }) => name.nodeId);
+}
+
+// The ranges that an owner reports as empty, so that the shard has their copies built all at once.
+
+/**
+ * Whether the range lacks a copy and was never written. A claim counts a range as unwritten only if
+ * it has found the store empty, so imported and preloaded data is ruled out.
+ */
+function wantsEmptyCopy(
+  { holdings, replicas }: OwnerContext,
+  { isReady, members, range }: ReplicatedRange,
+): boolean {
+  if (members.fellows.length + 1 >= replicas(range.keyspace)) return false;
+  // The planner learns from the failure of a single move, and tries another node.
+  if (!isReady || members.hasGivenUpCopy) return false;
+  const holding = holdings.at(range.namespace, range.span.startKey);
+  return holding?.version?.epoch === 0 && holding.wroteAt === undefined;
+}
+
+/** The ids are sorted, so that their order is no change to log. */
+function emptyRangeIds(
+  context: OwnerContext,
+  owned: Iterable<ReplicatedRange>,
+  group: GroupId,
+): string[] {
+  const rangeIds: string[] = [];
+  for (const replicated of owned) {
+    if (replicated.members.group !== group || !wantsEmptyCopy(context, replicated)) continue;
+    if (rangeIds.push(replicated.descriptor.rangeId) === EMPTY_RANGES_MAX) break;
+  }
+  return rangeIds.toSorted(compareStrings);
 }

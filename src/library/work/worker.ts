@@ -5,7 +5,7 @@
 
 import { EventEmitter } from "node:events";
 import type { Key } from "../../common/base/key.ts";
-import type { KeyspaceRecord } from "../../common/wire/api.ts";
+import type { Descriptor, KeyspaceRecord } from "../../common/wire/api.ts";
 import type { BoundsDecision, DecideBounds } from "../fence/group/wishes.ts";
 import type { OwnedRange } from "../fence/participant.ts";
 import type { Host } from "../host/host.ts";
@@ -14,7 +14,6 @@ import type { LeaveResult } from "../node/ranges/failed-flushes.ts";
 import type { IncomingEvents, NodeEvents } from "../node/ranges/participants.ts";
 import { type NodeInsides, StorageNode } from "../join/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
-import { partitionOf } from "./partition.ts";
 import { Runs, type RunsParts, type WorkFunction } from "./runs.ts";
 import type { WorkOptions } from "../join/work-options.ts";
 import { shownError } from "../observe/shown-error.ts";
@@ -141,4 +140,20 @@ function attachRuns(
   });
   ranges.add(runs);
   return () => runs.whenIdle();
+}
+
+// Partition numbers. While a keyspace has its first boundaries, each range's id ends in its number.
+
+/**
+ * A range's number, from 0 in key order, or undefined once ranges of the keyspace were split or
+ * merged. With a record from before that change, the left side keeps its number and the right side
+ * has none, so two ranges never share one.
+ */
+export function partitionOf(
+  { partitions = 0 }: Pick<KeyspaceRecord, "partitions">,
+  { rangeId, span }: Pick<Descriptor, "rangeId" | "span">,
+): number | undefined {
+  const ordinal = Number(rangeId.slice(rangeId.lastIndexOf(".") + 1));
+  const isSplitOff = ordinal === 0 && span.startKey.length > 0;
+  return ordinal < partitions && !isSplitOff ? ordinal : undefined;
 }

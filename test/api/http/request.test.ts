@@ -3,7 +3,7 @@ import { PassThrough, type Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { collectBody } from "../../../src/library/http/body.ts";
+import { collectBody } from "../../../src/library/http/answer.ts";
 import {
   type FetchOptions,
   plainRequest,

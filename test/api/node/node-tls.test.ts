@@ -19,7 +19,7 @@ import { NodeAgent, type NodeAgentParts } from "../../../src/library/http-client
 import { transferAddressesOf } from "../../../src/library/node/moving/transfer-port.ts";
 import { callTarget, type GrpcTarget } from "../../../src/library/routes/routes.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
-import { advertisedAddress } from "../../../src/cli/verbs/sidecar/port-security.ts";
+import { advertisedAddress } from "../../../src/cli/verbs/sidecar/run.ts";
 import { openLog } from "../../../src/library/observe/log.ts";
 import { VirtualClock } from "../../../src/testing/index.ts";
 import { Publisher } from "../../tls/published.ts";

@@ -5,7 +5,7 @@ import {
   importParts,
   PART_ROWS_MAX,
   rowBytesOf,
-} from "../../../src/cli/verbs/import/import-parts.ts";
+} from "../../../src/cli/verbs/import/send-import.ts";
 import type { ImportedRange } from "../../../src/cli/importers/imported-map.ts";
 import { BULK_BYTES_MAX } from "../../../src/common/wire/limits.ts";
 

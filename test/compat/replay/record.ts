@@ -37,7 +37,7 @@ for (const version of versions.map(Number)) {
   const logs = chosen.map((log) => ({ ...log, digests: replay(log, machines) }));
   writeFileSync(fileOf(version), brotliCompressSync(JSON.stringify(logs)));
   const entries = logs.flatMap((log) => log.entries).length;
-  console.log(`version ${version}: ${logs.length} logs with ${entries} entries`);
+  process.stdout.write(`version ${version}: ${logs.length} logs with ${entries} entries\n`);
 }
 
 async function machinesOf(version: number): Promise<typeof MACHINES> {
@@ -102,7 +102,7 @@ function lowerRequest(log: Log, request: Request, version: number): Request {
 /** The kind and reason of a value, and which of its fields are set. */
 function wordsOf(value: object): string {
   const { kind, reason } = value as { kind?: string; reason?: string };
-  const set = Object.entries(value).filter(([, one]) => one && one.length !== 0);
+  const set = Object.entries(value).filter(([, one]) => one && (one as string).length !== 0);
   return [kind, kind && reason, ...set.map(([name]) => name)].join();
 }
 

@@ -1,6 +1,6 @@
 // The holder's side of renewals that another thread sends.
 import { expect, test } from "vitest";
-import { AskedRenewals } from "../../../src/library/fence/renewal/asked-renewals.ts";
+import { AskedRenewals } from "../../../src/library/fence/renewal/session.ts";
 import { RemoteSender } from "../../../src/library/fence/renewal/remote-sender.ts";
 import type { RenewalAsk } from "../../../src/library/fence/renewal/renewal-stand-in.ts";
 import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";

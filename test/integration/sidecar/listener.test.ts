@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
-import { checkPort } from "../../../src/cli/sidecar/check-port.ts";
+import { checkPort } from "../../../src/cli/sidecar/process.ts";
 import { Listener, type ListenerOptions } from "../../../src/cli/sidecar/listener.ts";
 import { fleet, OPTIONS, send, webSocket } from "../../api/proxy/fleet.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";

@@ -8,10 +8,11 @@ import { ByteReader, byteString, encode } from "../../../src/common/base/codec.t
 import { failed, ok } from "../../../src/common/base/result.ts";
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import { checkShard } from "../../invariants/shard.ts";
-import { pack, unpack } from "../../../src/directory/machine/shard/keyspaces/packed-numbers.ts";
 import {
+  pack,
   type RangeColumns,
   rangeColumnsCodec,
+  unpack,
 } from "../../../src/directory/machine/shard/keyspaces/range-columns.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { StatusPool } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";

@@ -12,9 +12,11 @@ import {
 } from "../../../src/common/base/bytes.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { spansOverlap } from "../../../src/common/base/span.ts";
-import { OrdinalRows } from "../../../src/directory/machine/shard/ranges/store/ordinal-rows.ts";
+import {
+  OrdinalRows,
+  RangeIndex,
+} from "../../../src/directory/machine/shard/ranges/store/range-map.ts";
 import type { RangeList } from "../../../src/directory/machine/shard/ranges/store/range-list.ts";
-import { RangeIndex } from "../../../src/directory/machine/shard/ranges/store/range-map.ts";
 import { RangeSet } from "../../../src/directory/machine/shard/ranges/store/range-set.ts";
 import { FIRST_STATUS } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { collectGarbage } from "../../collect-garbage.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { LogIndex, MonotonicMs } from "../../../src/common/base/brands.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { ReadBatches } from "../../../src/directory/replica/requests/reads.ts";
-import { AppliedWaiters } from "../../../src/directory/replica/apply/waiters.ts";
+import { AppliedWaiters } from "../../../src/directory/replica/apply/applier.ts";
 
 function index(value: number): LogIndex {
   return value as LogIndex;

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
 import { handOverAll } from "../../../src/directory/server/features/cluster/slow-leader.ts";
-import { FORGIVEN_MS, Probation } from "../../../src/directory/server/peers/pace/probation.ts";
+import { FORGIVEN_MS, Probation } from "../../../src/directory/server/peers/pace/pace-gauge.ts";
 import { listRequest, others } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { type Delay, slowCluster } from "./slow-cluster.ts";

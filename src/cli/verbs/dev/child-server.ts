@@ -1,8 +1,9 @@
 // One server of the development cluster as a child process: its lines, how it ended, and how to
 // end it. The channel to it is what ends it when this process is killed outright.
 import { spawn, type ChildProcess } from "node:child_process";
-import { LineSplitter } from "./line-splitter.ts";
 import { processRef, type ProcessRef } from "./processes.ts";
+
+const LINE_LENGTH_MAX = 64 * 1024;
 
 /** What is left of the three seconds that a stop may take goes to the launcher itself. */
 export const KILL_AFTER_MS = 2_500;
@@ -105,4 +106,29 @@ function splitLines(stream: NodeJS.ReadableStream | null, onLine: (line: string)
   stream?.setEncoding("utf8");
   stream?.on("data", (text: string) => splitter.push(text));
   stream?.on("end", () => splitter.end());
+}
+
+// Cuts a stream of text into lines, so that the lines of several servers never mix. A line that
+// does not end is handed on in pieces rather than kept without bound.
+
+export class LineSplitter {
+  readonly #onLine: (line: string) => void;
+  #rest = "";
+
+  constructor(onLine: (line: string) => void) {
+    this.#onLine = onLine;
+  }
+
+  push(text: string): void {
+    const lines = (this.#rest + text).split("\n");
+    this.#rest = lines.pop() ?? "";
+    for (const line of lines) this.#onLine(line.replace(/\r$/, ""));
+    if (this.#rest.length > LINE_LENGTH_MAX) this.end();
+  }
+
+  /** Hands on what came after the last line break. */
+  end(): void {
+    if (this.#rest !== "") this.#onLine(this.#rest);
+    this.#rest = "";
+  }
 }

@@ -2,7 +2,7 @@
 // files of its servers. Only a folder with the marker, or an empty one, is ever written to, and
 // only what this file knows is ever deleted.
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { stringify } from "yaml";
 import { CliError } from "../../messages/failure.ts";
@@ -10,9 +10,12 @@ import { CLUSTER_FILE } from "./cluster-file.ts";
 import { numberOf, parseJson, textOf } from "../../json-fields.ts";
 import { LOCK_FILE } from "./lock.ts";
 import { serverAddresses } from "./ports.ts";
-import { checkStoredPort } from "./stored-port.ts";
 import { createPrivate, keepPrivate } from "../../../common/disk/private-directory.ts";
 import { replaceFilesSync } from "../../../common/disk/replaceable.ts";
+import {
+  decodeServerList,
+  SERVER_LIST_FILE,
+} from "../../../directory/server/process/server-list-file.ts";
 
 const MARKER_FILE = "dev-cluster.json";
 const FORMAT = 1;
@@ -165,4 +168,20 @@ function literal(file: string): string {
 
 function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : String(error);
+}
+
+// Servers that have run keep each other's addresses, and change them only through their log. If all
+// of them moved to other ports at once, they would never meet again.
+
+/** Throws if the folder holds several servers that have run at another base port. */
+function checkStoredPort(folder: string, basePort: number): void {
+  const file = path.join(folder, "s1", SERVER_LIST_FILE);
+  const { servers = [] } = (existsSync(file) && decodeServerList(readFileSync(file))) || {};
+  const address = servers.find(({ serverId }) => serverId === 1)?.grpcAddress;
+  const storedPort = Number(address?.split(":").at(-1) ?? basePort);
+  if (servers.length < 2 || storedPort === basePort) return;
+  throw new CliError({
+    message: `${folder} holds a cluster at base port ${storedPort}, not ${basePort}`,
+    remedy: `use --base-port ${storedPort}, or another --data-dir`,
+  });
 }

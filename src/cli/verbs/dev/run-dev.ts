@@ -1,18 +1,19 @@
 // `cadastre dev` as a process: prepares the folder, starts the servers, tells the world through
 // cluster.json, and ends everything on a signal. What fails leaves no process and no lock behind.
 import path from "node:path";
-import { optionText } from "../../../common/base/text/command-line.ts";
+import { optionText, shellWord } from "../../../common/base/text/command-line.ts";
 import { SETTINGS } from "../../../directory/server/config/settings.ts";
 import { explained } from "../backup/restore-options.ts";
 import type { CliContext } from "../../context.ts";
 import { CliError } from "../../messages/failure.ts";
 import { StopSignals } from "../../process/stop-signals.ts";
 import {
+  type ClusterFile,
+  type ClusterServerEntry,
   readClusterFile,
   removeClusterFile,
   runningServers,
   writeClusterFile,
-  type ClusterFile,
 } from "./cluster-file.ts";
 import type { ServerCommand } from "./child-server.ts";
 import { startControl, type ControlServer } from "./control.ts";
@@ -28,10 +29,11 @@ import { Launcher } from "./launcher.ts";
 import { lockFolder } from "./lock.ts";
 import { checkPortsFree, serverAddresses } from "./ports.ts";
 import { processRef } from "./processes.ts";
-import { commandWords, isFoundFrom, readyWords, serverCount } from "./ready-words.ts";
 import type { DevRestore } from "./restore.ts";
 import { createVoice, type Voice } from "./voice.ts";
 import { createPrivate } from "../../../common/disk/private-directory.ts";
+import { existsSync } from "node:fs";
+import { findLocalCluster, PACKAGE_ROOT } from "../../local-cluster.ts";
 
 export interface DevOptions {
   readonly folder: string;
@@ -223,4 +225,72 @@ function ownCommand(cwd: string): string {
 function withoutSettings(env: CliContext["env"]): CliContext["env"] {
   const taken = new Set([...SETTINGS.map(({ variable }) => variable), "CADASTRE_CONFIG"]);
   return Object.fromEntries(Object.entries(env).filter(([name]) => !taken.has(name)));
+}
+
+// What is printed when the cluster is ready: addresses, folder, process ids, and three commands
+// that can be copied as they stand.
+
+export function readyWords(args: {
+  readonly name: string;
+  readonly clusterId: string;
+  readonly folder: string;
+  readonly servers: readonly ClusterServerEntry[];
+  readonly tookMs: number;
+  readonly command: string;
+  /** Empty when the cluster is found without. */
+  readonly endpointsFlag: string;
+  /** The folder of certificates. */
+  readonly tls?: string | undefined;
+}): string {
+  const { servers, command, endpointsFlag, tls } = args;
+  const scheme = tls === undefined ? "http" : "https";
+  const count = serverCount(servers.length);
+  // A node's directory belongs to one cluster, and `dev --fresh` starts another in this folder.
+  const nodeData = shellWord(path.join(args.folder, `n1-${args.clusterId.slice(0, 8)}`));
+  const verbs = [
+    "status",
+    "keyspace create demo --kind hash --partitions 4 --data none --placement auto",
+    `node run n1 --keyspace demo --data-dir ${nodeData}`,
+  ];
+  return [
+    `cluster "${args.name}" is ready: ${count} in ${(args.tookMs / 1_000).toFixed(1)} s`,
+    ...servers.map(
+      ({ id, grpc, peer, http, pid }) =>
+        `  s${id}  grpc ${grpc}  peer ${peer}  http ${scheme}://${http}  pid ${pid}`,
+    ),
+    `  data  ${args.folder}`,
+    ...servers.slice(0, 1).map(({ http }) => `  console  ${scheme}://${http}/`),
+    "Try in another terminal:",
+    ...(tls === undefined ? [] : adminExports(tls)),
+    ...verbs.map((verb) => `  ${command} ${verb}${endpointsFlag}`),
+    "Ctrl-C stops the cluster and keeps its data.",
+  ].join("\n");
+}
+
+function adminExports(folder: string): readonly string[] {
+  const files = { CA: "ca.pem", CERT: "admin.pem", KEY: "admin-key.pem" };
+  return Object.entries(files).map(
+    ([name, file]) => `  export CADASTRE_TLS_${name}=${shellWord(path.join(folder, file))}`,
+  );
+}
+
+function serverCount(count: number): string {
+  return count === 1 ? "1 server" : `${count} servers`;
+}
+
+/** Whether a verb that is started in the same place finds this very cluster by itself. */
+function isFoundFrom(cwd: string, folder: string): boolean {
+  const found = findLocalCluster(cwd);
+  return found !== undefined && path.resolve(found.folder) === path.resolve(folder);
+}
+
+/** How the user runs this binary: by its name when installed, by npx in the package, else whole. */
+export function commandWords(args: { readonly script: string; readonly cwd: string }): string {
+  // Under Plug'n'Play the binary is in a zip file, from which only Yarn can start it.
+  if ("pnp" in process.versions) return "yarn cadastre";
+  const inside = !path.relative(PACKAGE_ROOT, args.cwd).startsWith("..");
+  if (inside || existsSync(path.join(args.cwd, "node_modules/.bin/cadastre")))
+    return "npx cadastre";
+  if (path.basename(args.script) === "cadastre") return "cadastre";
+  return `node ${shellWord(path.join(PACKAGE_ROOT, "src/cli/cadastre.cjs"))}`;
 }

@@ -1,8 +1,7 @@
 // `cadastre grant`: gives ranges to storage nodes, spread in contiguous blocks; on an owned range
 // it records a successor, and with `--hand-over` asks the owner to stop for it; `--now` takes it
 // from the owner at once, for a reason that has to be given. `--withdraw` takes a successor back.
-import type { Command } from "commander";
-import { InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Span, WHOLE_SPAN } from "../../../common/base/span.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
@@ -21,17 +20,19 @@ import {
 } from "../directory/options.ts";
 import { type Selection, selectRanges } from "../directory/ranges.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
-import { usageError } from "../../messages/failure.ts";
+import { CliError, usageError } from "../../messages/failure.ts";
 import { dryRun, refuseWithoutData } from "./dry-run.ts";
 import { exitOfReport, grantAnswer, incompleteError } from "./grant-report.ts";
 import { sendGrants } from "./send-grants.ts";
 import { spreadEvenly } from "./spread.ts";
-import { withdrawSuccessor } from "./withdraw.ts";
 import { addExamples } from "../../messages/help.ts";
 import type { EitherKind } from "../../render/keys.ts";
 import { countText, groupDigits } from "../../render/table.ts";
 import { reasonOption } from "../history/options.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { EXIT } from "../../../common/wire/errors.ts";
+import { rangeJson } from "../../render/json.ts";
+import { holderText } from "../../render/owner.ts";
 
 interface GrantVerbOptions {
   readonly keyspace?: string;
@@ -269,4 +270,38 @@ async function withdraw(
   await withConnection(world, context, ({ client }, call) =>
     withdrawSuccessor(client, context, rangeId, call),
   );
+}
+
+// Takes back the successor that was recorded for a range, as long as the present owner holds it and
+// nothing else has changed.
+
+async function withdrawSuccessor(
+  client: Client,
+  context: CliContext,
+  rangeId: string,
+  call: CallOptions,
+): Promise<void> {
+  const { range: before } = await client.directory.getRange({ rangeId }, call);
+  const { descriptor, successor } = before;
+  if (successor === undefined) {
+    throw new CliError({
+      message: `range ${rangeId} has no successor (${holderText(before)})`,
+      exit: EXIT.conflict,
+    });
+  }
+  const { kind } = await findKeyspace(client, descriptor.keyspace, call);
+  const { range } = await client.ownership.withdrawSuccessor(
+    {
+      group: descriptor.group,
+      rangeId,
+      expectedEpoch: descriptor.epoch,
+      expectedDescriptorRevision: descriptor.descriptorRevision,
+    },
+    call,
+  );
+  context.print({
+    json: () => ({ range: rangeJson(range, kind) }),
+    text: () =>
+      `Range ${rangeId} stays with ${holderText(range)}; ${successor.nodeId} is withdrawn.`,
+  });
 }

@@ -1,17 +1,17 @@
 // `cadastre import FILE`: another system's partition map as a keyspace. Without --apply it says
 // what the map holds and what is wrong with it, and talks to nobody.
 import { randomUUID } from "node:crypto";
-import type { Command } from "commander";
-import { Option } from "commander";
+import { type Command, Option } from "commander";
 import {
   type ImportedMap,
   isImportable,
   MAP_FORMATS,
+  type MapFormat,
+  nodeNamesOf,
   replicaNodesOf,
   replicasPerRange,
   withError,
 } from "../../importers/imported-map.ts";
-import type { MapFormat } from "../../importers/imported-map.ts";
 import { detectFormat } from "../../importers/detect-format.ts";
 import { importMap } from "../../importers/import-map.ts";
 import { renameOwners } from "../../importers/rename-owners.ts";
@@ -26,12 +26,15 @@ import { CliError, usageError } from "../../messages/failure.ts";
 import { addExamples } from "../../messages/help.ts";
 import { KEYSPACE_SETTINGS } from "../../../common/base/keyspace-settings.ts";
 import { optionOf } from "../keyspace/setting-options.ts";
-import { ownerIdError, withOwnerIdFinding, withReplicaLimitFinding } from "./owner-ids.ts";
 import { readText } from "./read-input.ts";
 import { sendImport } from "./send-import.ts";
 import { headerJson } from "../../render/json.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { optionText } from "../../../common/base/text/command-line.ts";
+import { isName, NAME_CHARS_MAX, REPLICAS_MAX } from "../../../common/wire/limits.ts";
+
+const NAMES_SHOWN_MAX = 5;
 
 interface ImportVerbOptions {
   readonly keyspace: string;
@@ -243,4 +246,40 @@ function appliedText(answer: CommitImportAnswer, keyspace: string): string {
     `Imported ${countText(rangeCount, "range")} into ${keyspace} at revision ${header.revision}. ` +
     `${countText(grantedCount, "range")} granted at once${waiting}.`
   );
+}
+
+// Checks that a map's owners and replicas are valid storage node ids, and not too many. The dry run
+// and --apply share these checks, so that a map which passes the one does not fail the other.
+
+function withOwnerIdFinding(map: ImportedMap): ImportedMap {
+  const error = ownerIdError(map);
+  if (error === undefined) return map;
+  return withError(map, "invalidNodeId", `${error.message}; ${error.remedy}`);
+}
+
+function withReplicaLimitFinding(map: ImportedMap): ImportedMap {
+  const over = map.ranges.find(({ replicas }) => (replicas?.length ?? 0) > REPLICAS_MAX);
+  if (over === undefined) return map;
+  const what = `line ${over.source.line}: a range has ${over.replicas?.length} replicas`;
+  return withError(
+    map,
+    "limitExceeded",
+    `${what}; the limit is ${REPLICAS_MAX}: list fewer, or add --no-replicas`,
+  );
+}
+
+/** Node ids are narrower than the names that other systems give to their nodes. */
+function ownerIdError(map: ImportedMap): CliError | undefined {
+  const unfit = [...nodeNamesOf(map)].filter((name) => !isName(name));
+  const first = unfit[0];
+  if (first === undefined) return undefined;
+  const shown = unfit.slice(0, NAMES_SHOWN_MAX).join(", ");
+  const more = unfit.length > NAMES_SHOWN_MAX ? ` and ${unfit.length - NAMES_SHOWN_MAX} more` : "";
+  return new CliError({
+    message:
+      `${countText(unfit.length, "owner")} cannot be storage nodes, whose ids have 1 to ` +
+      `${NAME_CHARS_MAX} of A-Z a-z 0-9 _ . -: ${shown}${more}`,
+    remedy: `name the storage node of each: ${optionText("as", `${first}=NODE`)}`,
+    exit: EXIT.usage,
+  });
 }

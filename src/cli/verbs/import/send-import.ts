@@ -4,17 +4,29 @@ import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import { CoordinationError } from "../../../library/client/errors.ts";
-import { type ImportedMap, replicasPerRange } from "../../importers/imported-map.ts";
-import type { CommitImportAnswer, KeyspaceRecord } from "../../../common/wire/api.ts";
+import {
+  type ImportedMap,
+  type ImportedRange,
+  replicasPerRange,
+} from "../../importers/imported-map.ts";
+import type { CommitImportAnswer, ImportRow, KeyspaceRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
-import { LEASE_MS_DEFAULT, RENEWALS_PER_LEASE } from "../../../common/wire/limits.ts";
+import {
+  BULK_BYTES_MAX,
+  LEASE_MS_DEFAULT,
+  RENEWALS_PER_LEASE,
+} from "../../../common/wire/limits.ts";
 import { listAllKeyspaces } from "../directory/keyspaces.ts";
 import { CliError, failureOf, usageError } from "../../messages/failure.ts";
 import { ofOneCall } from "../../messages/follow-up.ts";
 import { countText, groupDigits } from "../../render/table.ts";
-import { importParts } from "./import-parts.ts";
 import { unstatedMinimum } from "../keyspace/copy-options.ts";
 import { partingText } from "../keyspace/tenants.ts";
+import { utf8ToBytes } from "../../../common/base/bytes.ts";
+
+export const PART_ROWS_MAX = 10_000;
+/** Of a row beside its key and node id: tags and lengths, generously. */
+const ROW_OVERHEAD_BYTES = 16;
 
 const ABORT_DEADLINE_MS = 2_000;
 
@@ -208,4 +220,33 @@ async function abort(client: Client, options: SendImportOptions): Promise<boolea
 
 function interrupted(): CliError {
   return new CliError({ message: "interrupted", remedy: "run it again to start over" });
+}
+
+// Cuts an imported map into the parts in which it is staged: each at most 10,000 rows, and well
+// within what one entry of the log may hold.
+
+/** The rows in order; together the parts hold every row once. */
+export function importParts(ranges: readonly ImportedRange[]): ImportRow[][] {
+  const parts: ImportRow[][] = [];
+  let part: ImportRow[] = [];
+  let bytes = 0;
+  for (const { span, owner, replicas } of ranges) {
+    const row = { startKey: span.startKey, intendedNodeId: owner, intendedReplicas: replicas };
+    const rowBytes = rowBytesOf(row);
+    if (part.length > 0 && (part.length === PART_ROWS_MAX || bytes + rowBytes > BULK_BYTES_MAX)) {
+      parts.push(part);
+      part = [];
+      bytes = 0;
+    }
+    part.push(row);
+    bytes += rowBytes;
+  }
+  if (part.length > 0) parts.push(part);
+  return parts;
+}
+
+export function rowBytesOf(row: ImportRow): number {
+  const nodeIdBytes = row.intendedNodeId === undefined ? 0 : utf8ToBytes(row.intendedNodeId).length;
+  const replicaBytes = row.intendedReplicas?.reduce((sum, id) => sum + id.length + 2, 0) ?? 0;
+  return row.startKey.length + nodeIdBytes + replicaBytes + ROW_OVERHEAD_BYTES;
 }

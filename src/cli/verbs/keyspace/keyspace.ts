@@ -1,6 +1,6 @@
 // `cadastre keyspace create | update | list`. A keyspace is created with all its ranges in one
 // call, so a command that is cut short leaves either the whole keyspace or none.
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { chosenSettings, givenSettings } from "../../../common/base/keyspace-settings.ts";
@@ -12,7 +12,13 @@ import type {
   KeyspaceKind,
   LeaseMode,
 } from "../../../common/wire/api.ts";
-import { LEASE_MS_DEFAULT, RENEW_MS_MIN, renewMsMax } from "../../../common/wire/limits.ts";
+import {
+  LEASE_MS_DEFAULT,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
+  RENEW_MS_MIN,
+  renewMsMax,
+} from "../../../common/wire/limits.ts";
 import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import { keyspaceAction } from "../directory/keyspace-argument.ts";
@@ -20,14 +26,12 @@ import { findKeyspace } from "../directory/keyspaces.ts";
 import { failureOf, usageError } from "../../messages/failure.ts";
 import { failedAfter } from "../../messages/follow-up.ts";
 import { acceptExisting, type GivenOptions, givenOptions } from "./existing.ts";
-import { parseLease } from "./lease-options.ts";
 import { listKeyspaces } from "./list.ts";
 import * as balancing from "./balancing-options.ts";
 import * as copies from "./copy-options.ts";
 import * as resizing from "./change-replicas.ts";
 import { addExamples } from "../../messages/help.ts";
 import { addSettingOptions, settingsOfFlags } from "./setting-options.ts";
-import { shardOption } from "./shard-option.ts";
 import { readSplitKeys } from "./split-keys.ts";
 import { splitTextOf } from "./split-text.ts";
 import { confirmParting, partingOption, tenantsText } from "./tenants.ts";
@@ -354,4 +358,24 @@ function splitKeysOf(settings: Settings, options: CreateOptions, context: CliCon
   }
   const count = options.partitions ?? (isHashed(hashFunction) ? PARTITIONS_DEFAULT : 1);
   return partitionBounds(hashFunction, count);
+}
+
+// The --lease option of `keyspace create` and `keyspace update`. A duration outside the limits is
+// rejected before any server is asked.
+
+function parseLease(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms >= LEASE_MS_MIN && ms <= LEASE_MS_MAX) return ms;
+  const bounds = `${durationToText(LEASE_MS_MIN)} to ${durationToText(LEASE_MS_MAX)}`;
+  throw new InvalidArgumentError(`A lease lasts ${bounds}.`);
+}
+
+// The option `--shard` of `keyspace create`. Only the cluster knows which shards it has and whether
+// they are enabled, so this checks no more than the number's bounds.
+
+function shardOption(): Option {
+  return new Option(
+    "--shard <group>",
+    "metadata shard that holds it (default: the enabled one with the fewest keyspaces)",
+  ).argParser((text) => parseWholeNumber(text, { min: 1, max: 2 ** 32 - 2, what: "a shard" }));
 }

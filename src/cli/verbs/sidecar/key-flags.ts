@@ -1,5 +1,5 @@
 // The flags that say where a request has its key. They can be repeated and mixed, and
-// key-source.ts checks their values.
+// run.ts checks their values.
 import type { Command } from "commander";
 
 export interface KeyFlags {

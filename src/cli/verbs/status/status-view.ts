@@ -21,7 +21,7 @@ import { countCell, unavailableText } from "../directory/partial.ts";
 import { durationToText } from "../../render/duration.ts";
 import { keyspaceJson } from "../../render/json.ts";
 import { problemJson, problemLines } from "../../render/problems.ts";
-import { type Column, countText, groupDigits, tableLines } from "../../render/table.ts";
+import { type Column, countText, groupDigits, tableLines, textWidth } from "../../render/table.ts";
 import {
   type ClusterHealth,
   type GroupHealth,
@@ -30,9 +30,13 @@ import {
 } from "../../../directory/verdict/cluster-health.ts";
 import { feasiblePart } from "../../../directory/verdict/feasible-remedies.ts";
 import { isFounding } from "../../../directory/verdict/no-members.ts";
-import { allKeyspacesLines, idsForAllKeyspaces } from "./all-keyspaces.ts";
-import { headline } from "./headline.ts";
-import { openServers, tlsJson, tlsWarnings } from "./tls-warnings.ts";
+
+const COLUMNS = 80;
+const GAP = "...";
+/** A shortened name keeps at least this many characters at each end. */
+const KEPT_MIN = 6;
+
+const IDS_SHOWN_MAX = 5;
 
 /** What the directory holds, or why that is not known. */
 export type ContentsView =
@@ -332,4 +336,127 @@ function contentsLines(contents: ContentsView, color: boolean): string[] {
   const nodeLines = [nodesLine, ...allKeyspacesLines(nodes)];
   if (rows.length === 0) return ["no keyspaces", ...nodeLines];
   return [...tableLines(KEYSPACE_COLUMNS, rows, { color }), "", ...nodeLines];
+}
+
+// The storage nodes that are registered for all keyspaces (law 55). They are no problem of the
+// verdict, because the registry cannot tell a choice from the default of an earlier release.
+
+function idsForAllKeyspaces(nodes: readonly NodeRecord[]): string[] {
+  return nodes.filter(({ keyspaces = [] }) => keyspaces.length === 0).map(({ nodeId }) => nodeId);
+}
+
+function allKeyspacesLines(nodes: readonly NodeRecord[]): string[] {
+  const ids = idsForAllKeyspaces(nodes);
+  if (ids.length === 0) return [];
+  const more = ids.length > IDS_SHOWN_MAX ? ` and ${ids.length - IDS_SHOWN_MAX} more` : "";
+  return [
+    `serving every keyspace: ${ids.slice(0, IDS_SHOWN_MAX).join(", ")}${more} ` +
+      "(to limit a node, restart it with `keyspaces` or --keyspace)",
+  ];
+}
+
+// The first line of `status`: the verdict and its leading cause, within the width of a terminal.
+// The lines below it repeat the cause in full, so long names are shortened here.
+
+/** `verdict` may be coloured. */
+export function headline(verdict: string, cause: string): string {
+  const lead = `${verdict}: `;
+  const columns = COLUMNS - textWidth(lead);
+  const words = printableLine(cause).split(" ");
+  let excess = textWidth(words.join(" ")) - columns;
+  const widestFirst = [...words.entries()].toSorted(([, a], [, b]) => textWidth(b) - textWidth(a));
+  for (const [at, word] of widestFirst) {
+    if (excess <= 0) break;
+    const shortened = withoutMiddle(word, textWidth(word) - excess);
+    excess -= textWidth(word) - textWidth(shortened);
+    words[at] = shortened;
+  }
+  const text = words.join(" ");
+  return lead + (excess > 0 ? firstColumns(text, columns - GAP.length) + GAP : text);
+}
+
+/** Names of one fleet often differ only at their ends, so both ends stay. */
+function withoutMiddle(word: string, columns: number): string {
+  const half = Math.max(KEPT_MIN, Math.floor((columns - GAP.length) / 2));
+  if (textWidth(word) <= 2 * half + GAP.length) return word;
+  return firstColumns(word, half) + GAP + reversed(firstColumns(reversed(word), half));
+}
+
+function firstColumns(text: string, columns: number): string {
+  let kept = "";
+  let width = 0;
+  for (const character of text) {
+    width += textWidth(character);
+    if (width > columns) break;
+    kept += character;
+  }
+  return kept;
+}
+
+function reversed(text: string): string {
+  return Array.from(text).toReversed().join("");
+}
+
+// The warnings of `cadastre status` for an open cluster, and while TLS is being turned on or off.
+// They are no problems of the verdict, because what an operator has chosen must raise no alert.
+
+function openServers(servers: readonly ServerHealth[]): readonly ServerHealth[] {
+  return servers.filter(({ exposure }) => exposure === "open");
+}
+
+function tlsWarnings(servers: readonly ServerHealth[]): string[] {
+  const ids = openServers(servers).map(({ serverId }) => serverId);
+  const which = ids.length === 1 ? `server ${ids[0]} has` : `servers ${ids.join(", ")} have`;
+  const open =
+    `the cluster is open: ${which} --insecure, so anybody who reaches a port can read or delete ` +
+    "all data; see docs/operate/secure.md";
+  return [...(ids.length === 0 ? [] : [open]), ...modeWarnings(servers)];
+}
+
+function modeWarnings(servers: readonly ServerHealth[]): string[] {
+  const warnings = servers.flatMap(({ serverId, tls }) => {
+    if (tls === undefined || tls.mode === "require") return [];
+    const open = tls.plainConnections.map((one) => `${one.port} ${one.open}`).join(", ");
+    const rights = `a caller without TLS has every right (open plain connections: ${open})`;
+    const problem = tls.certificateProblem;
+    return [
+      `server ${serverId} has tls.mode ${tls.mode}, so ${rights}`,
+      ...(problem ? [`TLS callers will reject server ${serverId}: ${problem}`] : []),
+    ];
+  });
+  const unusable = servers.flatMap(({ serverId, tls }) =>
+    tls?.mode === "require" && tls.certificateProblem
+      ? [`server ${serverId} cannot use its certificate: ${tls.certificateProblem}`]
+      : [],
+  );
+  if (warnings.length === 0) return unusable;
+  return [...unusable, ...warnings, `to turn TLS on, ${nextStep(servers)}`];
+}
+
+function nextStep(servers: readonly ServerHealth[]): string {
+  if (servers.some(({ tls }) => tls?.certificateProblem)) {
+    return "replace the rejected certificates before any process gets tls.mode prefer";
+  }
+  const modes = new Set(servers.map(({ tls }) => tls?.mode));
+  if (modes.has("accept") && modes.has("require")) {
+    return "give tls.mode prefer to the servers with accept, which cannot dial those with require";
+  }
+  if (servers.some(({ error }) => error !== undefined)) {
+    return "wait until every server answers before the next change of tls.mode";
+  }
+  if (servers.some(({ tls }) => tls === undefined)) {
+    return "give every process a certificate and tls.mode accept before any gets prefer";
+  }
+  return servers.some(({ tls }) => tls?.mode === "accept")
+    ? "set tls.mode prefer once every server, router, node and client has accept"
+    : "set tls.mode require once no plain connection is open and no new ones arrive";
+}
+
+function tlsJson({ tls }: ServerHealth): JsonValue {
+  if (tls === undefined) return null;
+  return {
+    mode: tls.mode,
+    plainConnections: tls.plainConnections.map((one) => ({ ...one, total: String(one.total) })),
+    certificateProblem: tls.certificateProblem || null,
+  };
 }

@@ -1,20 +1,20 @@
 // `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
 // holds. All come from one GetLoad call per shard of the keyspace.
 import { percentagesOfRate } from "../../../common/base/text/percentages.ts";
-import type { Bytes } from "../../../common/base/bytes.ts";
+import { type Bytes, bytesToHex } from "../../../common/base/bytes.ts";
 import { type Headroom, headroomOf } from "../../../common/base/headroom.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";
 import { hasTenants } from "../../../common/keys/composite/tenants.ts";
 import { unnamedKeyText } from "../../../common/keys/bound-text.ts";
 import { isHashed } from "../../../common/keys/position.ts";
-import type { GetLoadAnswer, KeyspaceRecord, GetLoadRequest } from "../../../common/wire/api.ts";
+import type { GetLoadAnswer, GetLoadRequest, KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { JsonValue } from "../../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { CliError } from "../../messages/failure.ts";
 import { keyJson, keyText, spanJson, spanText } from "../../render/keys.ts";
 import { groupDigits, tableLines } from "../../render/table.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
-import { joinLoads } from "./join-loads.ts";
+import { defined } from "../../../common/base/assert.ts";
 
 /** A follower's answer names the leader. After an election, a server may need a second to know. */
 const PAUSES_MS = [0, 0, 250, 500, 1_000];
@@ -253,4 +253,29 @@ function rateCells(load: KeyspaceLoad, rates: readonly number[]): (at: number) =
 
 function percent(share: number): string {
   return share === Infinity ? "no capacity" : `${Math.round(100 * share)}%`;
+}
+
+// The load of a keyspace, from the answers of the shards that hold its spans. A node reports its
+// whole load to each shard, so the nodes and the forecast are not added up.
+
+function joinLoads(parts: readonly GetLoadAnswer[], limit: number): GetLoadAnswer {
+  const top = <T>(all: readonly T[], rateOf: (one: T) => number): T[] =>
+    all.toSorted((a, b) => rateOf(b) - rateOf(a)).slice(0, limit);
+  const tenants = new Map<string, GetLoadAnswer["tenants"][number]>();
+  for (const { prefix, requestsPerSecond } of parts.flatMap((part) => part.tenants)) {
+    const before = tenants.get(bytesToHex(prefix))?.requestsPerSecond ?? 0;
+    tenants.set(bytesToHex(prefix), { prefix, requestsPerSecond: before + requestsPerSecond });
+  }
+  const nodes = new Map(parts.flatMap((part) => part.nodes).map((node) => [node.nodeId, node]));
+  const ranges = parts.flatMap((part) => part.ranges);
+  const keys = parts.flatMap((part) => part.keys);
+  return {
+    ...defined(parts[0], "a keyspace has a span"),
+    isWarm: parts.every((part) => part.isWarm),
+    requestsPerSecond: parts.reduce((sum, part) => sum + part.requestsPerSecond, 0),
+    ranges: top(ranges, ({ rates }) => rates.requests),
+    keys: top(keys, (one) => one.requestsPerSecond),
+    tenants: top([...tenants.values()], (one) => one.requestsPerSecond),
+    nodes: [...nodes.values()],
+  };
 }

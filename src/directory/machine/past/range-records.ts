@@ -18,7 +18,7 @@ import { splitId } from "../shard/ranges/store/row-keys.ts";
 import type { RecordFields } from "../shard/ranges/store/statuses.ts";
 import type { ShardState } from "../shard/state.ts";
 import { type Holder, holderCodec, type RangeStatus } from "../shard/types.ts";
-import { HolderNumbers } from "../shard/keyspaces/holder-numbers.ts";
+import type { HolderNumbers } from "../shard/keyspaces/holder-numbers.ts";
 import { type Assignment, assignmentCodec } from "../shard/ranges/record-codec.ts";
 import type { RangeList } from "../shard/ranges/store/range-list.ts";
 import type { MapDraft } from "../shard/keyspaces/map-draft.ts";

@@ -15,11 +15,9 @@ import {
 } from "../../../common/base/brands.ts";
 import type { AppliedEntry, GroupMachine } from "../../machine/group.ts";
 import { type Entry, entryBytes, LOG_START, type LogPosition } from "../../raft/types.ts";
-import { ApplyQueue } from "./apply-queue.ts";
 import { APPLY_SLICE_MS, type ApplySlices } from "./apply-slices.ts";
 import type { AppliedWork } from "../snapshots/checkpointer.ts";
 import type { Clock } from "../ports.ts";
-import { AppliedWaiters } from "./waiters.ts";
 
 export interface ApplierOptions<Request, Answer, Event> {
   readonly machine: GroupMachine<Request, Answer, Event>;
@@ -161,5 +159,94 @@ export class Applier<Request, Answer, Event> {
     onApplied(applied);
     onAnswer(index, term, applied.answer);
     this.#waiters.applied(index);
+  }
+}
+
+// Committed entries that wait to be applied, in log order, each exactly once. The core hands them
+// out in whole arrays (after a restart the whole log is one); they are kept as they come.
+
+export class ApplyQueue {
+  #portions: (readonly Entry[])[] = [];
+  /** Taken already of the first portion. */
+  #taken = 0;
+
+  get isEmpty(): boolean {
+    return this.#portions.length === 0;
+  }
+
+  push(entries: readonly Entry[]): void {
+    if (entries.length > 0) this.#portions.push(entries);
+  }
+
+  /** Forgets all, which a snapshot covers up to this index. */
+  dropThrough(index: LogIndex): void {
+    const last = this.#portions.at(-1)?.at(-1);
+    assert(last === undefined || last.index <= index, "what waits is covered by the snapshot");
+    this.#portions = [];
+    this.#taken = 0;
+  }
+
+  /** The oldest entry, removed; undefined when nothing waits. */
+  take(): Entry | undefined {
+    const portion = this.#portions[0];
+    const entry = portion?.[this.#taken];
+    if (portion === undefined) return undefined;
+    this.#taken++;
+    if (this.#taken === portion.length) {
+      this.#portions.shift();
+      this.#taken = 0;
+    }
+    return entry;
+  }
+}
+
+// Readers that wait for an index to be applied. Every waiter has a deadline and gets exactly one
+// answer. Deadlines are checked on ticks, so an answer may be up to a tick late.
+
+interface IndexWaiter {
+  readonly index: LogIndex;
+  readonly deadlineMs: MonotonicMs;
+  readonly settle: (isApplied: boolean) => void;
+}
+
+/** Waits for an index to be applied here. */
+export class AppliedWaiters {
+  #waiters: IndexWaiter[] = [];
+  /** At most the lowest index that is waited for: most entries are nobody's, and cost nothing. */
+  #lowestIndex = Number.POSITIVE_INFINITY;
+
+  get isEmpty(): boolean {
+    return this.#waiters.length === 0;
+  }
+
+  add(waiter: IndexWaiter): void {
+    this.#waiters.push(waiter);
+    this.#lowestIndex = Math.min(this.#lowestIndex, waiter.index);
+  }
+
+  applied(appliedIndex: LogIndex): void {
+    if (appliedIndex < this.#lowestIndex) return;
+    const ready = this.#waiters.filter(({ index }) => index <= appliedIndex);
+    this.#waiters = this.#waiters.filter(({ index }) => index > appliedIndex);
+    this.#lowestIndex = Number.POSITIVE_INFINITY;
+    for (const { index } of this.#waiters) {
+      this.#lowestIndex = Math.min(this.#lowestIndex, index);
+    }
+    for (const { settle } of ready) settle(true);
+  }
+
+  expire(nowMs: MonotonicMs): void {
+    this.#fail(({ deadlineMs }) => deadlineMs <= nowMs);
+  }
+
+  failAll(): void {
+    this.#fail(() => true);
+  }
+
+  #fail(isOver: (waiter: IndexWaiter) => boolean): void {
+    const over = this.#waiters.filter(isOver);
+    if (over.length === 0) return;
+    this.#waiters = this.#waiters.filter((waiter) => !isOver(waiter));
+    for (const { settle } of over) settle(false);
   }
 }

@@ -2,7 +2,7 @@
 // that over the defaults, key by key. Every problem is one line that names the key's path and,
 // where it came from outside the file, its source. Reads nothing; the caller brings the texts.
 import { parse, parseDocument } from "yaml";
-import type { z } from "zod";
+import { z } from "zod";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { completeConfig } from "./complete.ts";
 import { expandHome, expandVariables, hideBraces, restoreBraces, variableOf } from "./expand.ts";
@@ -17,11 +17,23 @@ import {
   knownKeysAt,
   limitsSchema,
   type MergedConfig,
+  schemaAt,
   type ServerConfig,
 } from "./schema.ts";
 import { authSchema, securityOf, type SecuritySettings, tlsSchema } from "./security.ts";
 import { SETTINGS, type Setting } from "./settings.ts";
-import { respell } from "./spelling.ts";
+
+const NUMBER = /^[-+]?\d+(?:_\d+)*(?:\.\d+)?$/;
+const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
+  ["true", true],
+  ["yes", true],
+  ["on", true],
+  ["1", true],
+  ["false", false],
+  ["no", false],
+  ["off", false],
+  ["0", false],
+]);
 
 export interface ConfigSources {
   /** The text of the YAML file, and its name for errors. */
@@ -366,3 +378,23 @@ const OTHER_VARIABLES = [
   "CADASTRE_TOKEN_FILE",
   "CADASTRE_PARENT_IPC",
 ];
+
+// The ways in which people and templates spell one value: numbers and booleans in quotes, enum
+// values in any letter case, spaces around an address. What has no clear meaning is left as it is,
+// for the schema to refuse.
+
+/** The value that a text stands for at this path of the configuration. */
+function respell(text: string, path: readonly PropertyKey[]): unknown {
+  const type = schemaAt(path);
+  const trimmed = text.trim();
+  const word = trimmed.toLowerCase();
+  if (type instanceof z.ZodNumber)
+    return NUMBER.test(word) ? Number(word.replaceAll("_", "")) : text;
+  if (type instanceof z.ZodBoolean) return BOOLEANS.get(word) ?? text;
+  if (type instanceof z.ZodEnum) return type.safeParse(word).success ? word : text;
+  if (type instanceof z.ZodArray && type.element instanceof z.ZodString) {
+    return text.split(",").map((item) => item.trim());
+  }
+  // A text that is valid with its spaces, like the name of a folder, keeps them.
+  return type.safeParse(text).success ? text : trimmed;
+}

@@ -10,8 +10,9 @@ import { crc32c } from "../../../common/base/crc32c.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import type { ServerEntry, ServerList, ServerRecord } from "../../machine/root/types.ts";
 import type { ListDifference } from "../../../common/wire/rpcs/cluster/status.ts";
-import { compareLists } from "./list-differences.ts";
 import type { ServerConfig } from "../config/schema.ts";
+
+const ADDRESSES = ["grpcAddress", "peerAddress", "httpAddress"] as const;
 
 /**
  * Of the removed servers only those with the largest ids are named: the list travels in every Hello
@@ -201,4 +202,31 @@ function isSameEntry(one: ServerEntry, other: ServerEntry | undefined): boolean 
     one.isLeaving === other.isLeaving &&
     one.isRemoved === other.isRemoved
   );
+}
+
+// Compares the servers that a configuration lists with those that the root records.
+
+interface ComparedLists {
+  readonly self: ServerId;
+  readonly listed: readonly ServerRecord[];
+  readonly members: readonly ServerRecord[];
+  readonly isRemoved: (serverId: ServerId) => boolean;
+}
+
+/** A server's own entry is left out, because the server reports that to the root itself. */
+function compareLists({ isRemoved, listed, members, self }: ComparedLists): ListDifference[] {
+  const found: ListDifference[] = [];
+  for (const entry of listed) {
+    const { grpcAddress: address, serverId } = entry;
+    const member = members.find((one) => one.serverId === serverId);
+    const field = ADDRESSES.find((one) => entry[one] !== member?.[one]);
+    if (serverId === self || field === undefined) continue;
+    if (member !== undefined) found.push({ serverId, kind: "elsewhere", address: member[field] });
+    else found.push({ serverId, kind: isRemoved(serverId) ? "removed" : "notMember", address });
+  }
+  for (const { grpcAddress: address, serverId } of members) {
+    if (listed.some((one) => one.serverId === serverId)) continue;
+    found.push({ serverId, kind: "unlisted", address });
+  }
+  return found;
 }

@@ -10,7 +10,7 @@ import {
   ROOT_GROUP,
   type ServerId,
 } from "../../../common/base/brands.ts";
-import { SUPPORTED_VERSION } from "../../../common/base/cluster-version.ts";
+import { SERVED_VERSION, SUPPORTED_VERSION } from "../../../common/base/cluster-version.ts";
 import { EventHistory, HISTORY, type HistoryBounds } from "../../fanout/history.ts";
 import type { GroupMachine } from "../../machine/group.ts";
 import { RootMachine } from "../../machine/root/machine.ts";
@@ -20,8 +20,17 @@ import type { Transition } from "../../raft/output.ts";
 import type { RaftConfig } from "../../raft/types.ts";
 import { GroupAccess, type GroupAccessOptions } from "../../replica/requests/group-access.ts";
 import { ReplicaHost, serverOf } from "../../replica/host.ts";
-import type { Clock, Forwarder, LoadedReplica, Logger, LogStore } from "../../replica/ports.ts";
-import type { SnapshotSource, SnapshotStore, Timers, Transport } from "../../replica/ports.ts";
+import type {
+  Clock,
+  Forwarder,
+  LoadedReplica,
+  Logger,
+  LogStore,
+  SnapshotSource,
+  SnapshotStore,
+  Timers,
+  Transport,
+} from "../../replica/ports.ts";
 import type { SnapshotPorts } from "../../replica/snapshots/group-snapshots.ts";
 import { Replica } from "../../replica/replica.ts";
 import type { ReplicaOptions } from "../../replica/replica-options.ts";
@@ -29,10 +38,8 @@ import { ApplySlices } from "../../replica/apply/apply-slices.ts";
 import { Turns } from "../../replica/snapshots/turns.ts";
 import type { Abstention } from "../../../common/wire/api.ts";
 import { type ClusterServers, founderMarkOf } from "./cluster-servers.ts";
-import { serversDigest } from "./servers-digest.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
-import { isLeaderChange, LeaderCounts } from "./leader-counts.ts";
 import { OwnershipCounts } from "./ownership-counts.ts";
 import { AddressLog } from "./address-log.ts";
 import { Beats } from "./beats.ts";
@@ -43,12 +50,15 @@ import {
   type ShardGroup,
 } from "./cluster-groups.ts";
 import { ReadSlices } from "./read-slices.ts";
-import { StampingMachine } from "./stamping-machine.ts";
 import { ReplicaLifecycle } from "./replica-lifecycle.ts";
 import { ShardMapSource } from "./shard-map.ts";
 import { ShardSet } from "./shard-set.ts";
 import { SummonsLog } from "./summons-log.ts";
 import { ShardHolders } from "./holders.ts";
+import { type Bytes, utf8ToBytes } from "../../../common/base/bytes.ts";
+import { crc32c } from "../../../common/base/crc32c.ts";
+import type { ShardRequest } from "../../machine/shard/commands.ts";
+import { ShardMachine } from "../../machine/shard/machine.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<
@@ -397,4 +407,65 @@ export function isReplayed(access: {
   readonly replica: { readonly replayedIndex: LogIndex; readonly appliedIndex: LogIndex };
 }): boolean {
   return access.replica.appliedIndex >= access.replica.replayedIndex;
+}
+
+// Counts a group's changes of leader, and tells elections from planned transfers. Only the winner
+// knows which it was: a candidate that its leader has asked to campaign skips the pre-vote.
+
+class LeaderCounts {
+  /** Every change that this server has seen. */
+  changes = 0;
+  /** The elections that this server has won without a transfer. */
+  electionsWon = 0;
+  #hasPreVoted = false;
+
+  note(transition: Transition): void {
+    const { kind } = transition;
+    if (isLeaderChange(transition)) this.changes++;
+    if (kind === "becameLeader" && this.#hasPreVoted) this.electionsWon++;
+    if (kind === "becamePreCandidate") this.#hasPreVoted = true;
+    else if (kind === "becameLeader" || kind === "becameFollower") this.#hasPreVoted = false;
+  }
+}
+
+function isLeaderChange(transition: Transition): boolean {
+  if (transition.kind === "becameLeader") return true;
+  return transition.kind === "becameFollower" && transition.leaderId !== undefined;
+}
+
+// The digest in each header by which clients notice a change of the membership (decision 0106).
+
+/** Every header asks for the digest, so it is computed once for each list. */
+function serversDigest(servers: Pick<ClusterServers, "all" | "list">): () => number {
+  let { list } = servers;
+  let digest: number | undefined;
+  return () => {
+    if (digest !== undefined && list === servers.list) return digest;
+    ({ list } = servers);
+    const text = servers.all.map((one) => `${one.serverId}=${one.grpcAddress}`).join();
+    // It is never 0, and it fits into three bytes on the wire.
+    return (digest = 1 + (crc32c(utf8ToBytes(text)) % (2 ** 21 - 1)));
+  };
+}
+
+// A shard machine that stamps each request with the wall clock as this server encodes it for the
+// log. The stamp also tells the shard the cluster version. A cluster that is not served yet gets
+// the form without a stamp, which every version has (law 37).
+
+class StampingMachine extends ShardMachine {
+  readonly #root: RootMachine;
+  readonly #wallNowMs: () => number;
+
+  constructor(group: GroupId, root: RootMachine, wallNowMs: () => number) {
+    super(group);
+    this.#root = root;
+    this.#wallNowMs = wallNowMs;
+  }
+
+  override encodeRequest({ requestId, command, actor, reason }: ShardRequest): Bytes {
+    const { version } = this.#root.state;
+    if (version < SERVED_VERSION) return super.encodeRequest({ requestId, command });
+    const wallMs = Math.max(1, Math.floor(this.#wallNowMs()));
+    return super.encodeRequest({ requestId, command, wallMs, version, actor, reason });
+  }
 }

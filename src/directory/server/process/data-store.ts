@@ -11,23 +11,25 @@ import {
   keepDataPrivate,
   stageWith,
 } from "../../backup/data-dir.ts";
-import type { GroupId, ServerId } from "../../../common/base/brands.ts";
-import { ROOT_GROUP } from "../../../common/base/brands.ts";
+import { type GroupId, ROOT_GROUP, type ServerId } from "../../../common/base/brands.ts";
 import { replicaOf, serversOf } from "../../replica/host.ts";
 import { configurationOf, NO_CONFIGURATION } from "../../raft/configuration.ts";
 import type { ServerList } from "../../machine/root/types.ts";
 import { promiseMsOf } from "../../raft/reads/read-lease.ts";
-import type { Logger, SnapshotStore } from "../../replica/ports.ts";
+import type { Logger, SnapshotStore, Timers } from "../../replica/ports.ts";
 import { inspectDataDir } from "../../storage/data-dir.ts";
 import { StorageError } from "../../../common/disk/errors.ts";
 import { createLogStore, type OpenedLogStore, openLogStore } from "../../storage/log/log-store.ts";
 import { NodeFileStore } from "../../../common/disk/node-files.ts";
 import { checkSnapshots, SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import type { ServerConfig } from "../config/schema.ts";
-import { takeOverPromises } from "./promise-file.ts";
 import { ServerListFile } from "./server-list-file.ts";
 import { confirmCluster, isFalseStart, readClusterName } from "./stored-identity.ts";
 import { systemTimers } from "../transport/system.ts";
+import { utf8ToBytes } from "../../../common/base/bytes.ts";
+import { type FileStore, publishWhole } from "../../../common/disk/files.ts";
+
+const FILE = "promise-ms";
 
 export interface OpenedDataStore extends OpenedLogStore {
   readonly snapshots: SnapshotStore;
@@ -145,4 +147,33 @@ async function createStore(
 /** Shards are groups 1, 2, ... */
 export function shardGroups(config: ServerConfig): GroupId[] {
   return Array.from({ length: config.shards }, (_, at) => (at + 1) as GroupId);
+}
+
+// How long this server's promises to leaders last (raft/reads/read-lease.ts), in a file of its data
+// directory. A core that starts keeps those of its predecessor only as far as its own settings tell
+// of them; this is for the restart that shortens the timeouts or turns lease reads off.
+
+/**
+ * Waits out longer promises of the last process, then notes how long ours are. To be awaited with
+ * the store locked, before any group runs. Who never had lease reads on has no file.
+ */
+export async function takeOverPromises(
+  files: FileStore,
+  timers: Pick<Timers, "after">,
+  promiseMs: number,
+): Promise<void> {
+  const formerMs = await readPromiseMs(files);
+  if (formerMs === promiseMs) return;
+  if (formerMs > promiseMs) await new Promise<void>((resolve) => timers.after(formerMs, resolve));
+  await publishWhole(files, FILE, utf8ToBytes(`${promiseMs}\n`));
+}
+
+async function readPromiseMs(files: FileStore): Promise<number> {
+  const content = await files.readWhole(FILE);
+  if (content === undefined) return 0;
+  const text = new TextDecoder().decode(content);
+  if (/^\d{1,7}\n$/.test(text)) return Number(text);
+  throw new Error(
+    `${FILE} in the data directory is damaged: wait for an election timeout, then remove it`,
+  );
 }

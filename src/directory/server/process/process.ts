@@ -14,7 +14,7 @@ import type { ServerRecord } from "../../machine/root/types.ts";
 import { createPeerNetwork, type PeerNetwork } from "../../net/peer-network.ts";
 import type { Lineage } from "../../net/connect/handshake.ts";
 import type { Standing } from "../../net/connect/standing.ts";
-import type { Logger, SnapshotStore } from "../../replica/ports.ts";
+import type { Clock, Logger, LogStore, SnapshotStore } from "../../replica/ports.ts";
 import { startTicker } from "../../replica/ticker.ts";
 import { writeDisowned } from "../../storage/data-dir.ts";
 import { isDistrust, StorageError } from "../../../common/disk/errors.ts";
@@ -25,11 +25,9 @@ import { NOT_LEADER } from "../peers/dispatcher.ts";
 import { type AdminFacts, readVerdict } from "./admin-port.ts";
 import { httpGuard } from "../transport/auth/http-guard.ts";
 import { Security } from "../transport/auth/security.ts";
-import { peerLineage } from "./peer-lineage.ts";
 import { backupPorts, backupSchedule } from "./backup-parts.ts";
 import { QuarantinedPeers } from "../../net/connect/quarantined-peers.ts";
 import { UsageGauge } from "./usage/usage-gauge.ts";
-import { restartingServer } from "./restarting-server.ts";
 import type { BackupSchedule } from "../features/backups/schedule.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { type ServerConfig, splitAddress } from "../config/schema.ts";
@@ -38,7 +36,6 @@ import { openDataStore, type OpenedDataStore, withStoredId } from "./data-store.
 import { addressesOf, followServers, recallServers } from "./followed-servers.ts";
 import { type GrpcServer, startGrpcServer } from "../transport/grpc/grpc-server.ts";
 import { jsonApi } from "../transport/http/json-api.ts";
-import { meteredStore } from "./metered-store.ts";
 import { admissionOf, Participation } from "./participation.ts";
 import type { RunningServer } from "./running-server.ts";
 import { clusterFactsOf, createServerCore } from "./server-core.ts";
@@ -55,6 +52,10 @@ import { ServerListFile } from "./server-list-file.ts";
 import { watchWrongStarts } from "./wrong-starts.ts";
 import { systemClock, systemTimers, within } from "../transport/system.ts";
 import { productVersion } from "../config/version.ts";
+import { DurationHistogram } from "../../admin/duration-histogram.ts";
+import type { HistogramSnapshot } from "../../admin/port.ts";
+import { readLineage, writeLineage } from "../../backup/data-dir.ts";
+import { generationOfLineage, lineageIn, peerClusterId } from "../../backup/lineage.ts";
 
 /**
  * What moving leadership to others may take; it takes some round trips and writes. This and the two
@@ -396,4 +397,97 @@ class ServerProcess implements RunningServer {
     this.#closers.unshift(limitHttpConnections(admin.address, this.#logger), () => admin.close());
     return admin;
   }
+}
+
+// A log store that counts how long its synced writes take, for the metrics. Passes everything else
+// through unchanged.
+
+interface MeteredStore {
+  readonly store: LogStore;
+  /** From submission to the disk, waiting for the write before included. */
+  readonly syncHistogram: () => HistogramSnapshot;
+}
+
+function meteredStore(inner: LogStore, clock: Clock): MeteredStore {
+  const histogram = new DurationHistogram();
+  const store: LogStore = {
+    submit: (step) => {
+      const startedAtMs = clock.nowMs();
+      inner.submit({
+        ...step,
+        onDurable: () => {
+          histogram.observeMs(clock.nowMs() - startedAtMs);
+          step.onDurable();
+        },
+      });
+    },
+    close: () => inner.close(),
+  };
+  return { store, syncHistogram: () => histogram.snapshot() };
+}
+
+// This server's lineage (backup/lineage.ts), as its peer port uses it. A restore writes it into the
+// data directory, and a server that joins later learns it from the first server that calls.
+
+async function peerLineage(
+  { cluster: { id: clusterId }, server: { dataDir } }: ServerConfig,
+  participation: Participation,
+  logger: Logger,
+): Promise<Lineage> {
+  const isUnattached = (): boolean => participation.abstention?.reason === "notAdded";
+  let own = await readLineage(dataDir);
+  let isAdopting = false;
+  return {
+    clusterId: () => peerClusterId(clusterId, own),
+    isEarlier: (peerId) => {
+      const theirs = lineageIn(peerId, clusterId);
+      return theirs !== undefined && generationOfLineage(theirs) < generationOfLineage(own);
+    },
+    // This call is still rejected. The next one finds the lineage on disk.
+    onCalledBy: (peerId) => {
+      const theirs = lineageIn(peerId, clusterId) ?? "";
+      if (theirs === "" || own !== "" || isAdopting || !isUnattached()) return;
+      isAdopting = true;
+      void writeLineage(dataDir, theirs)
+        .then(() => (own = theirs))
+        .catch((error: unknown) => logger.error("generationNotWritten", { error }))
+        .finally(() => (isAdopting = false));
+    },
+  };
+}
+
+// A server that can stop and start again inside its process. It does so after a recovery, so that
+// it needs no supervisor to come back.
+
+async function restartingServer(
+  start: (restart: () => void) => Promise<RunningServer>,
+): Promise<RunningServer> {
+  let fail: (error: Error) => void = () => {};
+  const failed = new Promise<Error>((resolve) => (fail = resolve));
+  let restarting: Promise<void> = Promise.resolve();
+  let isStopped = false;
+  const begin = async (): Promise<RunningServer> => {
+    const started = await start(() => {
+      restarting = restarting.then(restart).catch(fail);
+    });
+    void started.failed.then(fail);
+    return started;
+  };
+  const restart = async (): Promise<void> => {
+    await server.stop();
+    if (!isStopped) server = await begin();
+  };
+  let server = await begin();
+  let stopping: Promise<void> | undefined;
+  return {
+    get addresses() {
+      return server.addresses;
+    },
+    status: () => server.status(),
+    stop: () => {
+      isStopped = true;
+      return (stopping ??= restarting.then(() => server.stop()));
+    },
+    failed,
+  };
 }

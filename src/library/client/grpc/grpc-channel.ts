@@ -5,6 +5,7 @@
  */
 
 import {
+  type ChannelOptions,
   type Client,
   type ClientDuplexStream,
   type ClientReadableStream,
@@ -14,8 +15,8 @@ import {
 } from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { optionCheck, type OptionNames } from "../../../common/base/text/unknown-options.ts";
-import type { Connection } from "../../../common/channel/connection.ts";
-import { type TlsOptions, warnOfTlsOptions } from "../../../common/tls/tls-files.ts";
+import { Connection } from "../../../common/channel/connection.ts";
+import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../../../common/tls/tls-files.ts";
 import type { Refusal, WatchFrame } from "../../../common/wire/api.ts";
 import type {
   ApiServices,
@@ -25,6 +26,7 @@ import type {
   Unary,
 } from "../../../common/wire/api-services.ts";
 import {
+  ANSWER_BYTES_MAX,
   DEADLINE_MS_DEFAULT,
   DEADLINE_MS_MAX,
   REQUEST_BYTES_MAX,
@@ -39,13 +41,20 @@ import { fromGrpcError } from "../../../common/wire/status-details.ts";
 import { WATCH_MANY } from "../../../common/wire/streams/watch-many.ts";
 import { afterListening } from "../calls/own-time.ts";
 import type { ServerChannel } from "../channel.ts";
-import { connectionTo } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
 import { PROCESS_TIME } from "./process-time.ts";
 import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
+import { channelCredentials, SERVER_OR_ROUTER } from "../../../common/tls/dial.ts";
+
+const OPTIONS: ChannelOptions = {
+  "grpc.max_receive_message_length": ANSWER_BYTES_MAX,
+  "grpc.keepalive_time_ms": 20_000,
+  "grpc.keepalive_timeout_ms": 10_000,
+  "grpc.keepalive_permit_without_calls": 1,
+};
 
 export const CHANNEL_OPTION_NAMES: OptionNames<GrpcChannelOptions> = {
   connectTimeoutMs: true,
@@ -379,4 +388,12 @@ function localError(code: status, details: string): Error {
 
 function asIs(bytes: Buffer): Buffer {
   return bytes;
+}
+
+// A client's connection to one server or router.
+
+function connectionTo(address: string, timeoutMs: number, tls?: TlsOptions): Connection {
+  const credentials =
+    tls && channelCredentials({ files: tlsFilesOf(tls), address, expected: SERVER_OR_ROUTER });
+  return new Connection({ address, credentials, options: OPTIONS }, timeoutMs);
 }

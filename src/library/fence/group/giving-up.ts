@@ -5,14 +5,17 @@
 
 import { joinSpans, type Span, spanCovers } from "../../../common/base/span.ts";
 import { Waker } from "../../client/wait.ts";
-import type { Descriptor } from "../../../common/wire/api.ts";
+import type { Descriptor, ItemOutcome } from "../../../common/wire/api.ts";
 import { ITEMS_MAX } from "../../../common/wire/limits.ts";
 import { type Hold, isHolding } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import { HoldWork } from "../leases/work.ts";
 import { type GroupContext, type GroupSteps, nextTurn, refusedHere } from "./group-context.ts";
-import { overtaken } from "./overtaken.ts";
-import { releaseAnywhere } from "./release-anywhere.ts";
+import { leaseCall } from "../../client/calls/lease-call.ts";
+import type { GroupId } from "../../../common/base/brands.ts";
+
+/** The longest keys fit into one request, and their routes into its answer. */
+const KEYS_PER_LOOKUP = 100;
 
 /** How often somebody who drains is told how much is left. */
 const PROGRESS_MS = 500;
@@ -175,4 +178,77 @@ export async function untilDrained(
 export async function tellAll(given: readonly GivingUp[]): Promise<void> {
   const told = await Promise.allSettled(given.map((one) => one.tell()));
   for (const one of told) if (one.status === "rejected") throw one.reason;
+}
+
+// Finds the releases that a split or a merge has overtaken, so that this node may still own their
+// keys. A newer epoch in a rejection can come from a new grant, or from a merge with a range that
+// was granted during the drain. The watch may not show either yet, so the directory is asked.
+
+/** `asOf` is the revision up to which the range is known to have been this node's. */
+async function overtaken<Told extends Descriptor & { readonly asOf: number }>(
+  { client, owner, stopped }: Pick<GroupContext, "client" | "owner" | "stopped">,
+  told: readonly Told[],
+  outcomes: readonly ItemOutcome[],
+): Promise<Told[]> {
+  const found: Told[] = [];
+  const unclear = new Map<string, Told[]>();
+  for (const [at, range] of told.entries()) {
+    const outcome = outcomes[at];
+    if (outcome?.refused === "NOT_FOUND") found.push(range);
+    if (outcome?.refused !== "STALE_EPOCH") continue;
+    if (outcome.currentEpoch <= range.asOf) found.push(range);
+    else unclear.set(range.keyspace, [...(unclear.get(range.keyspace) ?? []), range]);
+  }
+  for (const [keyspace, ranges] of unclear) {
+    for (let from = 0; from < ranges.length; from += KEYS_PER_LOOKUP) {
+      const some = ranges.slice(from, from + KEYS_PER_LOOKUP);
+      const request = { keyspace, keys: some.map(({ span }) => span.startKey) };
+      const { routeOfKey, routes } = await client.directory.lookupBatch(request, {
+        signal: stopped,
+      });
+      const isStillOurs = routes.map(({ descriptor: now }) => {
+        const isOurs =
+          now.owner?.nodeId === owner.nodeId && now.owner.incarnation === owner.incarnation;
+        // A grant sets both to its own revision; only a later split or merge makes them differ.
+        return isOurs && now.descriptorRevision > now.epoch;
+      });
+      found.push(...some.filter((_, at) => isStillOurs[routeOfKey[at] ?? -1] === true));
+    }
+  }
+  return found;
+}
+
+// Releases ranges in their shard, and follows those that a shard split has taken elsewhere. The
+// watch may not show the split yet, so the directory is asked where each range is.
+
+/** One outcome for each range, in order. */
+async function releaseAnywhere(
+  context: Pick<GroupContext, "client" | "owner" | "stopped">,
+  group: GroupId,
+  released: readonly Descriptor[],
+): Promise<readonly ItemOutcome[]> {
+  const { client, owner, stopped: signal } = context;
+  const ranges = released.map(({ descriptorRevision, epoch, rangeId }) => {
+    return { rangeId, epoch, descriptorRevision };
+  });
+  const { outcomes } = await client.ownership.release(
+    { owner, group, ranges },
+    leaseCall({ signal }),
+  );
+  const missing = released.filter((_, at) => outcomes[at]?.mayBeElsewhere === true);
+  if (missing.length === 0) return outcomes;
+  const groups = await Promise.all(
+    missing.map(async ({ keyspace, span }) => {
+      const { route } = await client.directory.lookup({ keyspace, key: span.startKey }, { signal });
+      return route.descriptor.group;
+    }),
+  );
+  const found = new Map<string, ItemOutcome>();
+  // A span only ever goes to a higher group.
+  for (const next of new Set(groups.filter((one) => one > group))) {
+    const there = missing.filter((_, at) => groups[at] === next);
+    for (const outcome of await releaseAnywhere(context, next, there))
+      found.set(outcome.rangeId, outcome);
+  }
+  return outcomes.map((outcome) => found.get(outcome.rangeId) ?? outcome);
 }

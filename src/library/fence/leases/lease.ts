@@ -12,25 +12,35 @@
  */
 
 import type { GroupId, MonotonicMs, Revision } from "../../../common/base/brands.ts";
-import { spanCovers } from "../../../common/base/span.ts";
+import { compareEndKeys, spanCovers, spansEqual, spansOverlap } from "../../../common/base/span.ts";
 import type * as api from "../../../common/wire/api.ts";
-import { expandRecord } from "./compact-record.ts";
+import { type CompactRecord, expandRecord } from "./compact-record.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
 import { KeeperFamily } from "./family.ts";
 import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
-import { type EndCause, hasOutlivedLease, Hold, holdKindAt, isHolding, withAsked } from "./hold.ts";
+import {
+  type EndCause,
+  hasOutlivedLease,
+  Hold,
+  holdKindAt,
+  isHolding,
+  type Reshaping,
+  withAsked,
+} from "./hold.ts";
 import { type HoldQueue, HoldTable } from "./hold-table.ts";
 import type { AcceptedHold, LeaseEvent, LeaseInput, SentRenewal } from "./lease-steps.ts";
-import { fitsRenewal, renewedLeases, sortChanges } from "./renewal.ts";
-import { isOutdated, reshape } from "./reshaping.ts";
 import {
   changedTerms,
   extend,
   freshTerms,
+  type LeaseTerms,
   noteDirectory,
   type SharedLease,
 } from "./shared-lease.ts";
 import { WatchView } from "./watch-view.ts";
+import type { HoldChange, RangeRecord, RenewAnswer } from "../../../common/wire/api.ts";
+import { compareBytes } from "../../../common/base/bytes.ts";
+import { HoldWork } from "./work.ts";
 
 /** The ranges that one step looks at: some milliseconds of work. */
 const SLICE = 2_000;
@@ -396,4 +406,215 @@ export class LeaseKeeper {
 /** The release of a hold that has drained for its successor is this node's own hand-over. */
 function causeFor({ handOver }: Hold, cause: EndCause): EndCause {
   return cause === "released" && handOver?.isDrained === true ? "handedOver" : cause;
+}
+
+// What a renewal extends (law 8): every range that the view had at `asOf` with no successor, less
+// the exceptions, as changed by the answer. The view is never copied. Each shared lease knows since
+// which revision the view has shown its ranges unchanged, so only the ranges that the answer or an
+// exception names are looked at. A later view may take away from the result, never add to it.
+
+/** Whether the changes are in order and within (asOf, revision]. If not, nothing is extended. */
+function fitsRenewal({ asOf }: SentRenewal, { changes, header }: RenewAnswer): boolean {
+  let previous: number = asOf + 1;
+  for (const { revision } of changes) {
+    if (revision < previous || revision > header.revision) return false;
+    previous = revision;
+  }
+  return header.revision >= asOf;
+}
+
+/** What splits and merges have made, by revision, and the last word on each successor. */
+function sortChanges(changes: readonly HoldChange[]): {
+  readonly reshaped: Iterable<readonly RangeRecord[]>;
+  readonly successors: Iterable<HoldChange>;
+} {
+  const reshaped = new Map<Revision, RangeRecord[]>();
+  const successors = new Map<string, HoldChange>();
+  for (const change of changes) {
+    const { kind, range, revision } = change;
+    if (kind === "reshaped") reshaped.set(revision, [...(reshaped.get(revision) ?? []), range]);
+    if (kind === "successorSet" || kind === "successorLifted") {
+      successors.set(range.descriptor.rangeId, change);
+    }
+  }
+  return { reshaped: reshaped.values(), successors: successors.values() };
+}
+
+/** The leases to extend. Holds that differ from the rest of their lease are moved out of it. */
+function renewedLeases(
+  holds: HoldTable,
+  sent: SentRenewal,
+  changes: readonly HoldChange[],
+): Set<SharedLease> {
+  holds.pack(sent.asOf);
+  // An exception may touch the other half of a split range, and then leaves out the whole.
+  const from = sent.except.length === 0 ? "inheritedFrom" : "renewableFrom";
+  const renewed = new Set(
+    [...holds.leases].filter(
+      (lease) => lease[from] <= sent.asOf && sent.asOf < lease.renewableUntil,
+    ),
+  );
+  const odd = new Map<SharedLease, string[]>();
+  for (const [{ lease, rangeId }, isExtended] of verdicts(holds, sent, changes)) {
+    if (isExtended === renewed.has(lease)) continue;
+    const rangeIds = odd.get(lease) ?? [];
+    odd.set(lease, rangeIds);
+    rangeIds.push(rangeId);
+  }
+  for (const [lease, rangeIds] of odd) {
+    const isExtended = !renewed.has(lease);
+    const separated = holds.separate(lease, rangeIds);
+    if (isExtended) renewed.add(separated);
+    else renewed.delete(separated);
+  }
+  return renewed;
+}
+
+/** For each hold that a change or an exception touches, whether the service extended it. */
+function verdicts(
+  holds: HoldTable,
+  { asOf, except }: SentRenewal,
+  changes: readonly HoldChange[],
+): ReadonlyMap<Hold, boolean> {
+  const found = new Map<Hold, boolean>();
+  for (const { kind, range } of lastChanges(changes)) {
+    const { epoch, keyspace, span } = range.descriptor;
+    const isFree =
+      kind === "successorLifted" || (kind === "reshaped" && range.successor === undefined);
+    const isExtended =
+      isFree &&
+      epoch <= asOf &&
+      !except.some((one) => one.keyspace === keyspace && spansOverlap(one.span, span));
+    for (const hold of holds.within(keyspace, span)) {
+      if (hold.epoch > epoch) continue;
+      // A range that was split since is extended on both sides: at the renewal it was one.
+      const isPart = hold.epoch === epoch && spanCovers(span, hold.span);
+      found.set(hold, isExtended && isPart && found.get(hold) !== false);
+    }
+  }
+  for (const { keyspace, span } of except) {
+    for (const hold of holds.within(keyspace, span)) found.set(hold, false);
+  }
+  return found;
+}
+
+/** The state of each changed range at the renewal's revision. */
+function lastChanges(changes: readonly HoldChange[]): Iterable<HoldChange> {
+  const last = new Map<string, HoldChange>();
+  for (const change of changes) {
+    const { rangeId } = change.range.descriptor;
+    if (change.kind === "retired") last.delete(rangeId);
+    else last.set(rangeId, change);
+  }
+  return last.values();
+}
+
+// How holds follow splits and merges, without a break in service (law 24). Nobody says which range
+// came from which, because a stretch of revisions may have been left out. The records are enough: A
+// key's epoch goes up with every change of owner, and a split or a merge makes none (law 3). So a
+// range whose keys are all held here, under its own epoch at most, is made of these holds. What is
+// made of parts that are being given up is given up, too. If only some of them are, they make
+// nothing: the whole is then taken over anew.
+
+/** Puts new holds in the place of those that the records of one revision are made of. */
+function reshape(
+  holds: HoldTable,
+  records: readonly RangeRecord[],
+  family: Pick<KeeperFamily, "lastNumber" | "newEntry">,
+): Reshaping | undefined {
+  const before = new Map<string, Hold>();
+  const after: Hold[] = [];
+  for (const record of records) {
+    const { epoch, keyspace, rangeId, span } = record.descriptor;
+    const present = holds.get(rangeId);
+    const isAsBefore = present?.epoch === epoch && spansEqual(present.span, span);
+    if (isAsBefore) continue;
+    const parts = holds.within(keyspace, span);
+    if (!areWhole(parts, record)) continue;
+    for (const part of parts) before.set(part.rangeId, part);
+    const lease = holds.leaseWith(joinedTerms(parts, record));
+    after.push(join(parts, holds.compact(record, present), family, lease));
+  }
+  if (after.length === 0) return undefined;
+  for (const rangeId of before.keys()) holds.delete(rangeId);
+  for (const hold of after) holds.put(hold);
+  return { before: [...before.values()], after };
+}
+
+/** Something that is held is newer than the record, which is of no use any more (law 4). */
+function isOutdated(holds: HoldTable, { descriptor }: RangeRecord): boolean {
+  return holds
+    .within(descriptor.keyspace, descriptor.span)
+    .some(({ descriptorRevision }) => descriptorRevision > descriptor.descriptorRevision);
+}
+
+function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean {
+  const { epoch, span, descriptorRevision } = descriptor;
+  let end: Uint8Array | undefined = span.startKey;
+  let newest = 0;
+  for (const { descriptorRevision: known, epoch: partEpoch, state, lease, span: part } of parts) {
+    const { isGivenUp, isUntrusted } = state;
+    const meets = end !== undefined && compareBytes(part.startKey, end) <= 0;
+    const isMixed = isGivenUp !== parts[0]?.isGivenUp;
+    if (!meets || isMixed || isUntrusted || lease.isOver || known > descriptorRevision)
+      return false;
+    end = part.endKey;
+    newest = Math.max(newest, partEpoch);
+  }
+  return parts.length > 0 && newest === epoch && compareEndKeys(end, span.endKey) >= 0;
+}
+
+/** The earlier deadline counts: each part is held for as long as its own (law 24). */
+function joinedTerms(parts: readonly Hold[], record: RangeRecord): LeaseTerms {
+  const leases = parts.map(({ lease }) => lease);
+  const terms = freshTerms(record, record.descriptor.descriptorRevision);
+  const [parent] = leases;
+  const isSplit = leases.length === 1 && parent?.renewableUntil === Infinity;
+  return {
+    ...terms,
+    inheritedFrom: Math.min(terms.inheritedFrom, isSplit ? parent.inheritedFrom : Infinity),
+    deadlineMs: earliest(leases.map((lease) => lease.deadlineMs)),
+    suspectAtMs: earliest(leases.map((lease) => lease.suspectAtMs)),
+    affineUntilMs: earliest(leases.map((lease) => lease.affineUntilMs)),
+  };
+}
+
+function join(
+  parts: readonly Hold[],
+  record: CompactRecord,
+  family: Pick<KeeperFamily, "lastNumber" | "newEntry">,
+  lease: SharedLease,
+): Hold {
+  const number = ++family.lastNumber;
+  const { epoch } = record;
+  const accepted = parts.every((part) => part.accepted && part.epoch === epoch);
+  // A part that was lost comes first: it is a break for the whole, when that is served again.
+  const unserved =
+    parts.find(({ kind }) => kind === "expired" || kind === "closed") ??
+    parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ??
+    parts[0];
+  const running = new HoldWork(parts.map((part) => part.work));
+  const work = running.count > 0 ? running : undefined;
+  // What has to be accepted first is not served until then.
+  const unbrokenSince = accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number;
+  const entry = family.newEntry?.(expandRecord(record));
+  return new Hold(record, { number, unbrokenSince, work }, lease, entry).withState({
+    kind: accepted && unserved !== undefined ? unserved.kind : "granted",
+    accepted,
+    // None of them may have a successor: whatever was asked before is over.
+    handOversOver: Math.max(
+      ...parts.map(({ state }) => state.handOver?.revision ?? state.handOversOver),
+    ) as Revision,
+    isGivenUp: parts.every((part) => part.isGivenUp),
+    isKept: parts.every((part) => part.accepted || part.isKept),
+  });
+}
+
+function earliest(times: readonly (MonotonicMs | undefined)[]): MonotonicMs | undefined {
+  let first: MonotonicMs | undefined = times[0];
+  for (const time of times) {
+    if (time === undefined || first === undefined) return undefined;
+    if (time < first) first = time;
+  }
+  return first;
 }

@@ -13,7 +13,7 @@ import { noteRenewedElsewhere } from "../../client/client.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
-import type { LeaseDuration, RenewAnswer } from "../../../common/wire/api.ts";
+import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
 import { SessionOpener } from "./session-opener.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
@@ -22,8 +22,6 @@ import type { GroupContext, GroupSteps } from "../group/group-context.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { SentRenewal } from "../leases/lease-steps.ts";
 import { type EventRange, refusedEvent } from "../seat-events.ts";
-import { AskedRenewals } from "./asked-renewals.ts";
-import { whileOverdue } from "./overdue.ts";
 import {
   DirectSender,
   type FailedRenewal,
@@ -31,7 +29,7 @@ import {
   type OpenSender,
   type RenewalSender,
 } from "./renewal-sender.ts";
-import { unhealthyRanges } from "./unhealthy-ranges.ts";
+import { afterListening } from "../../client/calls/own-time.ts";
 
 /** A session's base duration; a third of it is the longest interval. */
 const SESSION_DURATION_MS = 10_000;
@@ -370,4 +368,90 @@ export class GroupSession {
 /** Read anew each time: it changes while others run. */
 function isAborted(signal: AbortSignal): boolean {
   return signal.aborted;
+}
+
+// Tells of a renewal that is still open after each interval. It is awaited for a whole lease, but
+// the application must be warned before that, and the directory then counts as away (law 14).
+
+/** Returns a function that ends it. */
+function whileOverdue(
+  context: Pick<GroupContext, "clock" | "stopped" | "timers">,
+  sender: Pick<RenewalSender, "catchUp">,
+  intervalMs: number,
+  tell: (message: string) => void,
+): () => void {
+  let cancel: () => void;
+  const look = (count: number): void => {
+    if (context.stopped.aborted) return;
+    // What another thread has heard may end the renewal, so it gets a turn for that.
+    if (sender.catchUp()) return void (cancel = context.timers.after(1, () => look(count)));
+    cancel = afterListening(context, intervalMs, () => look(count + 1));
+    const what = `no server answered the renewal within ${Math.round(count * intervalMs)} ms`;
+    tell(`${what}; check that the servers are running and reachable`);
+  };
+  // A renewal that every server refuses fails by itself at the end of the interval.
+  cancel = afterListening(context, intervalMs + 1, () => look(1));
+  return () => cancel();
+}
+
+// Runs the application's health probe before a renewal, which leaves out the ranges that fail it.
+
+function unhealthyRanges(
+  { isHealthy }: { readonly isHealthy: ((range: EventRange) => boolean) | undefined },
+  keeper: LeaseKeeper,
+): readonly RangeRecord[] {
+  if (isHealthy === undefined) return [];
+  const { group } = keeper;
+  const records = keeper.holds().map(({ record }) => record);
+  return records.filter(({ descriptor: { epoch, keyspace, rangeId, span } }) => {
+    try {
+      return !isHealthy({ group, keyspace, rangeId, span, epoch });
+    } catch {
+      // One range's trouble must not cost the others their leases.
+      return true;
+    }
+  });
+}
+
+// Renewals that the process asks for, on behalf of one range. Each is the session's next renewal,
+// sent early (law 8); what is the range's own is the answer. One that was under way at the asking
+// does not count: its lease is counted from before (law 10).
+
+type Context = Pick<GroupContext, "clock" | "stopped" | "timers">;
+
+interface Asked {
+  readonly atMs: MonotonicMs;
+  readonly waker: Waker;
+  readonly rangeId: string;
+  isExtended?: boolean;
+}
+
+export class AskedRenewals {
+  readonly #with: Context;
+  readonly #waiting = new Set<Asked>();
+
+  constructor(context: Context) {
+    this.#with = context;
+  }
+
+  /** Whether the next renewal extends the range; undefined: none was answered in time. */
+  async next(rangeId: string, withinMs: number): Promise<boolean | undefined> {
+    const { clock, stopped, timers } = this.#with;
+    const asked: Asked = { atMs: clock.nowMs(), waker: new Waker(), rangeId };
+    this.#waiting.add(asked);
+    await asked.waker.pause(timers, withinMs, stopped);
+    this.#waiting.delete(asked);
+    return asked.isExtended;
+  }
+
+  onRenewed(
+    { firstSentMs, madeMs = firstSentMs }: SentRenewal,
+    isExtended: (rangeId: string) => boolean,
+  ): void {
+    for (const asked of this.#waiting) {
+      if (asked.atMs > madeMs) continue;
+      asked.isExtended = isExtended(asked.rangeId);
+      asked.waker.wake();
+    }
+  }
 }

@@ -11,12 +11,16 @@
 
 import { existsSync } from "node:fs";
 import { randomUUID } from "node:crypto";
-import { readdir } from "node:fs/promises";
+import { readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
 import type { Level } from "level";
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
-import { type DirectoryLock, mayRunFlock } from "../../../common/disk/directory-lock.ts";
+import {
+  type DirectoryLock,
+  FolderInUseError,
+  mayRunFlock,
+} from "../../../common/disk/directory-lock.ts";
 import { findManifestDamage } from "../../../common/disk/level/level-files.ts";
 import { loadLevel } from "../../../common/disk/level/load-level.ts";
 import { LockedLevel } from "../../../common/disk/level/locked-level.ts";
@@ -27,7 +31,6 @@ import { epochToText, textToEpoch } from "../epochs/epoch-text.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
 import type { ProcessStart } from "../process/process-start.ts";
-import { readBootId } from "../process/start-facts.ts";
 import {
   FORMAT,
   type Meta,
@@ -37,9 +40,19 @@ import {
   textToMeta,
   unsealed,
 } from "./node-records.ts";
-import { fromOpenError } from "./open-errors.ts";
-import { originalInode } from "./trial-guard.ts";
 import { keepPrivate } from "../../../common/disk/private-directory.ts";
+import { isTrialCluster } from "../../../common/base/trial-cluster.ts";
+import { codeOf } from "../../../common/disk/errors.ts";
+import { isError } from "../../../common/base/result.ts";
+
+const OPEN_REMEDIES: Readonly<Record<string, string>> = {
+  ERR_ACCESS_DENIED: "name it in Node's --allow-fs-read and --allow-fs-write",
+  EROFS: "its file system is read-only, so put dataDir or --data-dir on a writable volume",
+  ENOSPC: "its file system is full, so free some space there",
+  EDQUOT: "its disk quota is used up, so free some space there",
+};
+
+const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
 
 /** Beside whatever else the node keeps in its data directory. */
 const STORE_FOLDER = "cadastre-node";
@@ -365,4 +378,71 @@ async function* pagesOf(store: Level<string, string>): AsyncGenerator<[string, s
 
 function damaged(folder: string, what: string): NodeDataError {
   return untrusted("damaged", `${folder}: ${what}`);
+}
+
+// Which boot of the kernel this process runs on. A lock proves a process dead only within one boot
+// of one machine.
+
+/**
+ * Drawn by the kernel at each boot, as 32 hex digits with dashes; undefined where there is no such
+ * kernel. A suspended and resumed machine keeps it, and so does the copy of a virtual one.
+ */
+async function readBootId(): Promise<string | undefined> {
+  try {
+    const text = (await readFile(BOOT_ID_FILE, "utf8")).trim();
+    return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text) ? text : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+// Keeps a real node's data directory out of a trial restore (decision 0043). The directory records
+// its own inode while it belongs to a real cluster. A copy has another inode, and may join a trial.
+
+/** Returns the inode to keep on record. Throws if this is the original and the cluster a trial. */
+async function originalInode(
+  folder: string,
+  recorded: string | undefined,
+  clusterId: string,
+): Promise<string | undefined> {
+  const inode = String((await stat(folder, { bigint: true })).ino);
+  if (!isTrialCluster(clusterId)) return inode;
+  if (inode !== recorded) return recorded;
+  throw new NodeDataError(
+    "unusable",
+    `cluster ${clusterId} is a trial restore, and ${path.dirname(folder)} could not return to ` +
+      "its own cluster after serving it; check the endpoints, or start this node on a copy of " +
+      "that directory and of its store; if the old cluster is gone for good, restore again with " +
+      "--old-cluster-dead",
+  );
+}
+
+// Why a storage node's data directory cannot be opened, with the remedy for each cause.
+
+function fromOpenError(error: unknown, folder: string): NodeDataError {
+  const code = innermostCode(error);
+  const cause = { cause: error };
+  const isOurs = error instanceof FolderInUseError && error.holder === "this process";
+  if (isOurs) return locked(folder, "this process already");
+  if (code === "LEVEL_LOCKED") return locked(folder, "another process", cause);
+  if (code === "LEVEL_CORRUPTION") return untrusted("damaged", `${folder} is corrupt`, cause);
+  const remedy = OPEN_REMEDIES[code ?? ""] ?? "check the directory and its permissions";
+  const message = `${folder} can't be opened (${String(code ?? error)}); ${remedy}`;
+  return new NodeDataError("unusable", message, cause);
+}
+
+function locked(folder: string, by: string, cause?: ErrorOptions): NodeDataError {
+  return new NodeDataError(
+    "locked",
+    `${folder} is in use by ${by}; close it there, or give this node its own data directory`,
+    cause,
+  );
+}
+
+/** LevelDB's reason stands in the cause of the error that `level` throws. */
+function innermostCode(error: unknown): string | undefined {
+  if (!isError(error)) return undefined;
+  const inner = innermostCode(error.cause);
+  if (inner !== undefined) return inner;
+  return codeOf(error);
 }

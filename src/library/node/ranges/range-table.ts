@@ -14,7 +14,6 @@ import type { LeaseEvent } from "../../fence/leases/lease-steps.ts";
 import type { RangeParticipant } from "../../fence/participant.ts";
 import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
-import { announce } from "./announce.ts";
 import type { PollMemory } from "./drain.ts";
 import { FlushPace } from "./flush-pace.ts";
 import { HandOver, type HandOverParts } from "./hand-over.ts";
@@ -28,10 +27,10 @@ import {
   step,
   type Urgency,
 } from "./lifecycle.ts";
-import { LoadTimes } from "./load-times.ts";
 import { PendingLosses } from "./pending-losses.ts";
 import { type Preparation, RangeEntry, type RangeStatus } from "./range-entry.ts";
 import { entryOf, overlapping, RangeIndex, rangeOf } from "./range-index.ts";
+import type { Participants } from "./participants.ts";
 
 const RELOAD_AGAIN_MS = 2_000;
 const HUNG_BEFORE = { why: "an earlier acquired or lost listener for its keys has not returned" };
@@ -395,5 +394,36 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   #rangeOf(record: RangeRecord): LeasedRange {
     return LeasedRange.of(record, this.#parts.client);
+  }
+}
+
+// The `reshaped` event of a split or merge, which follows the earlier events for its keys.
+
+/** Calls `reshaped` when the parts' listeners have ended, and returns how those ended. */
+async function announce(
+  participants: Participants,
+  before: RangeEntry[],
+  after: RangeEntry[],
+): Promise<Preparation> {
+  const subject = { before: before.map(rangeOf), after: after.map(rangeOf) };
+  const outcomes = await Promise.all(before.map(async ({ status }) => status.preparation));
+  if (outcomes.includes("skipped")) return "skipped";
+  await participants.call({ name: "reshaped", subject, entry: { before, after } });
+  return outcomes.includes("failed") ? "failed" : "prepared";
+}
+
+// How long this process's `acquired` listeners have taken. A shard's leader tells a hung load from
+// a slow one by those that have finished (law 50).
+
+class LoadTimes {
+  /** By keyspace name. */
+  readonly longestMs: Map<string, number> = new Map();
+  /** undefined: no load has finished. */
+  lastEndedMs: number | undefined;
+
+  note(keyspace: string, startMs: number, nowMs: number): void {
+    const tookMs = Math.ceil(nowMs - startMs);
+    this.longestMs.set(keyspace, Math.max(tookMs, this.longestMs.get(keyspace) ?? 0));
+    this.lastEndedMs = nowMs;
   }
 }

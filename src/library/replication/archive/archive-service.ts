@@ -1,20 +1,20 @@
 /**
  * A node's part in `cadastre data export` and `cadastre data import`. Each request takes the way of
  * an application's: it is admitted by the guard, waits for the range's members, and is answered
- * only if the lease has held. The exception is in stranded.ts.
+ * only if the lease has held. The exception is a stranded copy.
  */
 
-import type { Epoch } from "../../../common/base/brands.ts";
-import { bytesEqual, bytesToHex, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import type { Epoch, GroupId } from "../../../common/base/brands.ts";
+import { bytesEqual, bytesToHex, compareBytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { spanContains, spanCovers } from "../../../common/base/span.ts";
-import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import type { DataPassTerms, KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { Admission } from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { Handlers } from "../handlers.ts";
 import type { ReplicationParticipant } from "../owner/participant.ts";
 import type { ReplicatedRange } from "../owner/replicated-range.ts";
 import type { MoverContext } from "../ports.ts";
-import { pagesOf } from "../store/reading.ts";
+import { PAGE_BYTES, pagesOf, remainingKey } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
 import { importChange } from "./imported-entries.ts";
 import type {
@@ -24,9 +24,12 @@ import type {
   ExportPage,
   ImportBatch,
 } from "./messages.ts";
-import { Passes } from "./passes.ts";
 import { SpanExport } from "./span-export.ts";
-import { strandedPage } from "./stranded.ts";
+import { namespaceOf, type RangeMover } from "../range-mover.ts";
+
+const FORM = /^(\d{1,9})\.[0-9a-f]{48}$/;
+/** Anybody who reaches the port can cause a check. */
+const CHECKS_MAX = 16;
 
 const READERS_MAX = 8;
 const READER_IDLE_MS = 30_000;
@@ -201,4 +204,57 @@ function checkReady(replicated: ReplicatedRange, admission: Admission, isWrite: 
 function checkHeld(admission: Admission): void {
   const held = admission.assertStillHeld();
   if (!held.ok) throw new Error(held.error.message);
+}
+
+// A node's part in the export of a keyspace that is not `local`. Its ranges have moved without
+// their keys, so every node shows what it has, whether or not it owns the range. The ready store
+// takes no write there, so the pages need no lease and no reader's state.
+
+async function strandedPage(
+  { client, stopped: signal }: Pick<MoverContext, "client" | "stopped">,
+  store: RangeMover,
+  { cursor, keyspace, span }: ExportPage,
+): Promise<Exported> {
+  const { ranges } = await client.directory.listRanges({ keyspace, pageSize: 1 }, { signal });
+  const namespace = namespaceOf({ keyspace, epochFloor: ranges[0]?.epochFloor });
+  const startKey = cursor === undefined ? span.startKey : Buffer.from(cursor, "hex");
+  if (compareBytes(startKey, span.startKey) < 0) throw new Error("the cursor is not of this span");
+  const page = await store.snapshot({ namespace, span: { ...span, startKey } }, PAGE_BYTES);
+  const nextKey = remainingKey(page.nextKey, span);
+  const next = nextKey && bytesToHex(nextKey);
+  return { kind: "exported", entries: page.entries, changed: [], cursor: next };
+}
+
+// A node's check of the passes that come with exports and imports (decision 0070). It asks the
+// cluster about each pass once, and believes the answer for as long as the pass was valid then.
+
+class Passes {
+  readonly #with: Pick<MoverContext, "client" | "clock" | "owner" | "stopped">;
+  readonly #valid = new Map<string, DataPassTerms & { readonly untilMs: number }>();
+  #checkCount = 0;
+
+  constructor(context: Pick<MoverContext, "client" | "clock" | "owner" | "stopped">) {
+    this.#with = context;
+  }
+
+  /** Throws unless the cluster has given the pass to an admin, for this node. */
+  async termsOf(pass: string): Promise<DataPassTerms> {
+    const { client, clock, owner, stopped: signal } = this.#with;
+    const askedAtMs = clock.nowMs();
+    for (const [one, { untilMs }] of this.#valid) if (untilMs <= askedAtMs) this.#valid.delete(one);
+    const known = this.#valid.get(pass);
+    if (known !== undefined) return known;
+    const group = FORM.exec(pass)?.[1];
+    if (group === undefined) throw new Error("the request has no pass, which only an admin gets");
+    if (this.#checkCount >= CHECKS_MAX) throw new Error("too many passes are being checked");
+    this.#checkCount++;
+    try {
+      const request = { group: Number(group) as GroupId, nodeId: owner.nodeId, pass };
+      const answer = await client.cluster.checkDataPass(request, { signal });
+      this.#valid.set(pass, { ...answer, untilMs: askedAtMs + answer.validMs });
+      return answer;
+    } finally {
+      this.#checkCount--;
+    }
+  }
 }

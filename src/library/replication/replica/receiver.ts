@@ -5,7 +5,13 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../../common/base/brands.ts";
-import { type Span, spanCovers, spansEqual, spansOverlap } from "../../../common/base/span.ts";
+import {
+  type Span,
+  spanContains,
+  spanCovers,
+  spansEqual,
+  spansOverlap,
+} from "../../../common/base/span.ts";
 import type { Descriptor } from "../../../common/wire/api.ts";
 import {
   asBypassed,
@@ -26,22 +32,42 @@ import {
   type Reset,
   ROOM_MARK,
   type SizeNotice,
+  TABLE_CURSORS,
 } from "../messages.ts";
 import { messageOf, type MoverContext } from "../ports.ts";
-import { isRangeMover, type KeyRange, namespaceOf, type RangeMover } from "../range-mover.ts";
+import {
+  type Change,
+  type DataRange,
+  isRangeMover,
+  isVoid,
+  type KeyRange,
+  namespaceOf,
+  type RangeMover,
+  type ReceiptName,
+} from "../range-mover.ts";
 import { SpanIndex } from "../holdings/span-index.ts";
 import type { StoreAcceptance } from "../store/acceptance.ts";
 import { giveUpIfUntrusted } from "../store/damage.ts";
 import { keepIfPassedOver } from "../store/kept-copies.ts";
-import { isEmpty } from "../store/reading.ts";
+import {
+  digestOf,
+  isEmpty,
+  PAGE_BYTES,
+  type ReceiptPage,
+  receiptsAfter,
+  remainingKey,
+  shortResult,
+} from "../store/reading.ts";
 import { ignoresVoids, StagedPatch } from "../store/staged-patch.ts";
-import { touchedBy } from "../store/trail.ts";
+import { touchedBy, touchedSince } from "../store/trail.ts";
 import { type Fork, isSameState, UNWRITTEN } from "../holdings/version.ts";
-import { answer, type QuestionedCopy } from "./answers.ts";
-import { checkInside, withAgedVoid } from "./batches.ts";
 import type { Freshness } from "./owners.ts";
 import type { IncomingCopy, Room } from "./room.ts";
-import { dropPatch, finishPatch } from "./staging.ts";
+import { bytesEqual } from "../../../common/base/bytes.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
+import { StoreError } from "../store/watched-store.ts";
+
+const TRIES_MAX = 20;
 
 const READERS_MS = 10_000;
 
@@ -394,4 +420,118 @@ export class Receiver {
 function holdingOf(session: Inbound, span: Span, role: Holding["role"]): Holding {
   const { keyspace, namespace, open } = session;
   return { keyspace, namespace, span, role, epoch: open.epoch, copyId: open.copyId };
+}
+
+// What a replica checks and adjusts in a batch from the range's owner, before it stores it.
+
+function checkInside(session: DataRange, { changes, span }: Batch): void {
+  const isInside = changes.every(({ entries, namespace, receipt }) => {
+    const keyed = receipt === undefined ? entries : [...entries, receipt];
+    return namespace === session.namespace && keyed.every(({ key }) => spanContains(span, key));
+  });
+  if (!isInside || !spanCovers(session.span, span)) {
+    throw new Error("the owner's store sent a key from outside the range");
+  }
+}
+
+/** A patch may void much of a receipt table. With an age, those voids do not flood the log. */
+function withAgedVoid(change: Change): Change {
+  const { receipt } = change;
+  return receipt && isVoid(receipt) ? { ...change, receipt: { ...receipt, ageMs: 0 } } : change;
+}
+
+// A copy's answers to the questions by which its owner finds the keys that differ.
+
+interface QuestionedCopy extends DataRange {
+  /** The last receipt of each page of the table that the session has listed. */
+  pageEnds?: ReceiptName[];
+}
+
+export async function answer(
+  { holdings, tail }: MoverContext,
+  copy: QuestionedCopy,
+  question: Question,
+): Promise<Reply> {
+  if (tail === undefined) throw new Error("this node's store replicates by itself");
+  const { store } = tail;
+  if (question.kind === "receipts") {
+    return { kind: "receipts", ...(await listReceipts(store, copy, question.after)) };
+  }
+  const range = { namespace: copy.namespace, span: question.span };
+  if (!spanCovers(copy.span, range.span)) throw new Error("the span lies outside the range");
+  if (question.kind === "touched") {
+    const [holding, ...others] = holdings.within(range);
+    const trail = holding && others.length === 0 ? tail.sealed(holding).trail : undefined;
+    return { kind: "touched", touched: await touchedSince(store, range, trail, question.since) };
+  }
+  // Twice the owner's page, so that an equal span is read whole.
+  const page = await store.snapshot(range, 2 * PAGE_BYTES);
+  const nextKey = remainingKey(page.nextKey, range.span);
+  const isEqual = nextKey === undefined && bytesEqual(digestOf(page.entries), question.digest);
+  const keys = isEqual
+    ? undefined
+    : page.entries.map((one) => ({ key: one.key, digest: digestOf([one]) }));
+  return { kind: "compared", keys, nextKey };
+}
+
+/** Lists the log and then the table. */
+async function listReceipts(
+  store: RangeMover,
+  copy: QuestionedCopy,
+  cursor: number,
+): Promise<ReceiptPage> {
+  const table = store.receiptTable;
+  if (cursor < TABLE_CURSORS || table === undefined) {
+    const { next = table && TABLE_CURSORS, receipts } = await receiptsAfter(store, copy, cursor);
+    return { receipts, next };
+  }
+  const ends = (copy.pageEnds ??= []);
+  const range = { namespace: copy.namespace, span: copy.span };
+  const page = await table.page(range, ends[cursor - TABLE_CURSORS - 1], PAGE_BYTES);
+  const receipts = page.map((one) => ({ id: one.id, key: one.key, result: shortResult(one) }));
+  const last = receipts.at(-1);
+  return { receipts, next: last && TABLE_CURSORS + ends.push({ id: last.id, key: last.key }) };
+}
+
+// What a running node does when its store fails under a staged patch.
+
+/**
+ * Needs the range's lock. If it throws, the copy is as before or partial. It does not give up on a
+ * range that the node has been granted meanwhile, because the takeover waits for the lock.
+ */
+async function finishPatch(
+  context: MoverContext,
+  patch: StagedPatch,
+  holding: Holding,
+): Promise<void> {
+  const { epochs, stopped, tail } = context;
+  const afterPiece = async (): Promise<void> => {
+    stopped.throwIfAborted();
+    // The piece's receipts have entered the log, and the tail must not fall behind it.
+    await tail?.pull();
+  };
+  const retry = new Retry(DELAYS.urgent, context, stopped);
+  for (let tries = 1; ; tries++) {
+    try {
+      return await patch.finish(holding, afterPiece);
+    } catch (error) {
+      const isGranted = epochs.highWater(holding.keyspace, holding.span) > holding.epoch;
+      const isWorthIt = isGranted || (error instanceof StoreError && tries < TRIES_MAX);
+      if (stopped.aborted || !isWorthIt) {
+        dropPatch(context, patch);
+        throw error;
+      }
+    }
+    await retry.wait();
+  }
+}
+
+/** Runs in the background. What a stopping node leaves behind is settled at its next start. */
+function dropPatch(context: MoverContext, patch: StagedPatch): void {
+  const unlessOfStore = (error: unknown): undefined => {
+    if (!(error instanceof StoreError)) throw error;
+  };
+  new Retry(DELAYS.patient, context, context.stopped)
+    .until(() => patch.drop().then(() => true, unlessOfStore))
+    .catch(context.warn);
 }

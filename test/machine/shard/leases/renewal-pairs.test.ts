@@ -2,15 +2,13 @@
 
 import { expect, test } from "vitest";
 import type { Revision } from "../../../../src/common/base/brands.ts";
-import type {
-  ExceptedSpan,
-  RenewalAnswer,
-} from "../../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { RenewalPair } from "../../../../src/directory/machine/shard/types.ts";
 import {
+  type ExceptedSpan,
   judgePair,
   type PairVerdict,
-} from "../../../../src/directory/machine/shard/sessions/renewal-pairs.ts";
+  type RenewalAnswer,
+} from "../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { RenewalPair } from "../../../../src/directory/machine/shard/types.ts";
 import { excepted, reasonOf, renewalOf, type ShardHarness, shardWithOwner } from "../harness.ts";
 
 const pair = (sequence: number, nonce = sequence * 100): RenewalPair => ({ sequence, nonce });

@@ -28,7 +28,14 @@ import { type IdRun, type KeyBlock, splitId } from "../ranges/store/row-keys.ts"
 import { arrayOf, type RecordFields, type StatusPool } from "../ranges/store/statuses.ts";
 import { type Holder, holderCodec, type RangeStatus } from "../types.ts";
 import type { HolderNumbers } from "./holder-numbers.ts";
-import { pack, type PackedNumbers, packedNumbersCodec, unpack } from "./packed-numbers.ts";
+
+const packedNumbersCodec: Codec<PackedNumbers> = struct<PackedNumbers>({
+  base: uint,
+  planes: byteString,
+});
+
+/** Seven bytes hold any safe integer. */
+const WIDTH_MAX = 7;
 
 /*
  * These three are part of the form. A block ends with the range that reaches one of the first two
@@ -315,4 +322,49 @@ function expand(suffixes: Bytes, sharedLengths: Int32Array, ends: Int32Array): B
     start = end;
   }
   return bytes;
+}
+
+// A column of whole numbers in a snapshot: the smallest of them, and each one's distance from it in
+// as few bytes as the largest distance needs. The least significant bytes of all numbers come
+// first, then the next ones, so the form is the same on machines of either byte order.
+
+interface PackedNumbers {
+  readonly base: number;
+  /** Empty if all numbers are the same. */
+  readonly planes: Bytes;
+}
+
+/** At least one number. */
+export function pack(values: Float64Array): PackedNumbers {
+  const count = values.length;
+  let base = values[0] as number;
+  let top = base;
+  for (let at = 1; at < count; at++) {
+    const value = values[at] as number;
+    if (value < base) base = value;
+    if (value > top) top = value;
+  }
+  let width = 0;
+  while (top - base >= 256 ** width) width++;
+  const planes = new Uint8Array(width * count);
+  for (let start = 0, scale = 1; start < planes.length; start += count, scale /= 256) {
+    // Storing drops the fraction, and keeps the lowest byte of the rest.
+    for (let at = 0; at < count; at++) planes[start + at] = ((values[at] as number) - base) * scale;
+  }
+  return { base, planes };
+}
+
+/** undefined: {@link pack} makes this of no such list of safe integers. `count` is at least 1. */
+export function unpack({ base, planes }: PackedNumbers, count: number): Float64Array | undefined {
+  const width = planes.length / count;
+  if (!Number.isInteger(width) || width > WIDTH_MAX) return undefined;
+  const values = new Float64Array(count).fill(base);
+  for (let start = 0, scale = 1; start < planes.length; start += count, scale *= 256) {
+    for (let at = 0; at < count; at++)
+      values[at] = (values[at] as number) + (planes[start + at] as number) * scale;
+  }
+  const isShortest = width === 0 || planes.subarray(-count).some((byte) => byte > 0);
+  if (!isShortest || !values.includes(base)) return undefined;
+  const mayOverflow = base + 256 ** width > Number.MAX_SAFE_INTEGER;
+  return mayOverflow && !values.every(Number.isSafeInteger) ? undefined : values;
 }

@@ -16,7 +16,7 @@ import {
   uint,
 } from "../../../../common/base/codec.ts";
 import { mapTable, table } from "../../common/snapshot/table.ts";
-import type { ShardFeature, ShardState } from "../state.ts";
+import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import {
   epochCodec,
   EXPECTED_FIELDS,
@@ -26,14 +26,21 @@ import {
   revisionCodec,
 } from "../types.ts";
 import { cleanUp } from "./cleanup.ts";
-import { COPY_EVENTS, type CopyReport, type NoteOldCopies } from "./commands.ts";
-import { copyEmpty, noteEmpty } from "./empty-copies.ts";
+import {
+  COPY_EVENTS,
+  type CopyEmpty,
+  type CopyReport,
+  type NoteEmpty,
+  type NoteOldCopies,
+} from "./commands.ts";
 import { checkIn, recordFindings, startCheck } from "./movers.ts";
 import { abortMove, startMove } from "./moves.ts";
 import {
   dataFindingsCodec,
+  DEFAULT_MOVE_OPTIONS as options,
   minimumCodec,
   MOVE_CAUSES,
+  MOVE_LIMITS,
   moveCodec,
   moveOptionsCodec,
   moverCodec,
@@ -58,6 +65,9 @@ import { reportCopies } from "./reports.ts";
 import { noteOldCopies } from "./salvage.ts";
 import { afterRestore } from "./hooks.ts";
 import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION as version } from "../../common/versions.ts";
+import { refused, type ShardResult } from "../answers.ts";
+import { liveSession } from "../ranges/ranges.ts";
+import { setList } from "./tables.ts";
 
 const MOVE_BYTES = 256;
 
@@ -314,3 +324,33 @@ export const MOVES: ShardFeature<"moves"> = {
     }),
   ],
 };
+
+// Copies of empty ranges. Only an owner knows that a range is empty, and what it says may be out of
+// date at once. So its word only lets the moves start together and outside the usual limits. Each
+// is an ordinary move otherwise, and its copy is in sync when the owner has brought it level.
+
+function noteEmpty(state: ShardState, _scope: EntryScope, command: NoteEmpty): ShardResult {
+  const { nodeId, rangeIds } = command;
+  if (liveSession(state, command) === undefined) return refused("noSession", nodeId);
+  setList(state.moves.emptyRanges, nodeId, rangeIds);
+  return { kind: "done" };
+}
+
+/** Leaves out the ranges that cannot be copied now, and refuses only if that is all of them. */
+function copyEmpty(state: ShardState, scope: EntryScope, command: CopyEmpty): ShardResult {
+  const { emptyMoves, emptyRanges } = state.moves;
+  const { ranges, toNodeId } = command;
+  const way = { toNodeId, fromNodeId: undefined, addsCopy: true, cause: "repair" } as const;
+  const byOwner = new Map<string, ReadonlySet<string>>();
+  const countBefore = emptyMoves.size;
+  let last: ShardResult = refused("tooManyMoves", "");
+  for (const range of ranges) {
+    if (emptyMoves.size >= MOVE_LIMITS.empty) break;
+    const ownerId = state.rangesById.get(range.rangeId)?.status.owner?.nodeId ?? "";
+    const reported = byOwner.get(ownerId) ?? new Set(emptyRanges.get(ownerId));
+    byOwner.set(ownerId, reported);
+    if (!reported.has(range.rangeId)) continue;
+    last = startMove(state, scope, { kind: "startMove", ...range, ...way, options }, true);
+  }
+  return emptyMoves.size > countBefore ? { kind: "done" } : last;
+}

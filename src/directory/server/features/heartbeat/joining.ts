@@ -5,13 +5,28 @@
 
 import { ok } from "../../../../common/base/result.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
-import type { Beat } from "../../../../common/wire/streams/heartbeat.ts";
+import {
+  type Beat,
+  NO_DATA_UUID,
+  type NodeIdentity,
+} from "../../../../common/wire/streams/heartbeat.ts";
 import type { Answered } from "../../peers/methods.ts";
 import { type Agent, register } from "./membership.ts";
-import { isRunningElsewhere, takenText } from "./predecessor.ts";
 import { RETRY_MS, WAITING_RETRY_MS } from "./shard-schedule.ts";
 import { isAdmitted, STORED_WANTED, type StoredList } from "./stored.ts";
 import { decodeToken, type Token } from "./token.ts";
+import { bool, text } from "../../../../common/base/codec.ts";
+import { nodeView } from "../../../balancer/view/read-node.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
+import { hasMissedRenewals } from "../problems/node-findings.ts";
+
+const IS_RENEWING = shardQuery("IsRenewing", text, bool, (source, nodeId) => {
+  const record = source.root.nodes.get(nodeId);
+  const session = source.shard.sessions.get(nodeId);
+  if (record === undefined || session === undefined) return false;
+  return nodeView(source, record).health === "up" && !hasMissedRenewals(source, session);
+});
 
 export const FOREIGN: string =
   "the local data of this node belongs to another cluster; check the node's list of servers, " +
@@ -64,4 +79,24 @@ async function obstacleOf(
     if (!admitted.value) return ok(FOREIGN);
   }
   return ok((await isRunningElsewhere(agent, node, context)) ? takenText(node.nodeId) : "");
+}
+
+// A second process with the id of a running Heartbeat node. If it registered, the registry would
+// describe it even after it had gone, and the first could neither be granted ranges nor drain. So
+// it registers only once the first has missed two renewals, which is before its leases end.
+
+/** A process with another data directory is not held back, so that it gets its error at once. */
+async function isRunningElsewhere(
+  { host }: Agent,
+  { dataUuid = NO_DATA_UUID, nodeId }: NodeIdentity,
+  context: CallContext,
+): Promise<boolean> {
+  if (host.rootState.nodes.get(nodeId)?.dataUuid !== dataUuid) return false;
+  const asked = { query: IS_RENEWING, question: nodeId, allowPartial: true };
+  const survey = await surveyShards(host, asked, context);
+  return survey.ok && survey.value.parts.includes(true);
+}
+
+function takenText(nodeId: string): string {
+  return `an earlier process of storage node ${nodeId} still holds leases; wait for them to expire`;
 }

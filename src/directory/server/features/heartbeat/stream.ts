@@ -35,9 +35,16 @@ import { runRound } from "./round.ts";
 import { RETRY_MS, sessionsOf, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
 import { StoredPages } from "./stored-pages.ts";
 import { NO_TICKETS, readTickets, type Tickets } from "./tickets.ts";
-import { ACCEPT_MS_MAX, TIMEOUT_MS_MAX, timeoutMsMaxOf, timeoutMsOf } from "./timeouts.ts";
 import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
 import { isStale, listUnrenewed, staleAtMs, UNHEARD, UnheardLog } from "./unheard.ts";
+
+/** A node without a lease waits this long for an answer, unless the cluster is slow. */
+const TIMEOUT_MS_MAX = 10_000;
+/** A node can try this many servers between a missed renewal and the end of its lease. */
+const ATTEMPTS = 3;
+/** When a whole fleet reconnects, its last node may wait this long to be accepted. */
+const ACCEPT_MS_PER_NODE = 3;
+const ACCEPT_MS_MAX = 30_000;
 
 /** Once one shard has answered, the others have this share of the node's timeout. */
 const STRAGGLER_SHARE = 1 / 8;
@@ -394,4 +401,20 @@ class NodeStream implements HeartbeatStream {
 function unanswered(group: GroupId): Refusal {
   const message = `this server gets no answer from shard ${group}; try another`;
   return refusal("TRANSIENT", message, { metadata: { group: String(group) } });
+}
+
+// How long a Heartbeat node waits for an answer before it tries the next server.
+
+/** In a cluster that is slow or crowded, another server would be no faster (law 43). */
+function timeoutMsOf(host: Serving, shards: readonly ShardSchedule[]): number {
+  let timeoutMs = TIMEOUT_MS_MAX;
+  for (const { cursor } of shards)
+    if (cursor.marginMs > 0) timeoutMs = Math.min(timeoutMs, cursor.marginMs / ATTEMPTS);
+  const { patienceMs, root } = host;
+  return Math.ceil(timeoutMs + Math.min(timeoutMs, Math.max(root.slackMs, patienceMs() ?? 0)));
+}
+
+/** The longest that the node's timeout may grow to. */
+function timeoutMsMaxOf({ rootState }: Serving, timeoutMs: number): number {
+  return Math.max(timeoutMs, Math.min(ACCEPT_MS_PER_NODE * rootState.nodes.size, ACCEPT_MS_MAX));
 }

@@ -9,17 +9,21 @@ import { failed, ok } from "../../../../common/base/result.ts";
 import {
   chosenSettings,
   givenSettings,
+  mapSettings,
   type OptionalSettings,
   withDefaultMinimum,
 } from "../../../../common/base/keyspace-settings.ts";
 import { policyOf } from "../../../machine/root/state.ts";
-import type { StoredSettings } from "../../../machine/root/types.ts";
+import type {
+  KeyspaceRecord as RootKeyspace,
+  StoredSettings,
+} from "../../../machine/root/types.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { hasTenants } from "../../../../common/keys/composite/tenants.ts";
 import { tenantsFlaw } from "../../../../common/wire/rpcs/keyspaces.ts";
 import { invalidField, refusal } from "../../../../common/wire/refusal.ts";
-import { surveyShards } from "../../calls/every-shard.ts";
+import { queryShards, surveyShards } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/find-keyspace.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf, lacksQuorum, pause, POLL_MS, waitUntil } from "../../groups/cluster-groups.ts";
@@ -27,15 +31,38 @@ import { nameToken, parseNameToken } from "../directory/lists.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { shardsInUse } from "../../groups/shard-map.ts";
 import { awaitTurn } from "../../calls/reading.ts";
-import { toLabels } from "../../calls/records.ts";
+import { fromLabels, toLabels } from "../../calls/records.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 import { KEYSPACE_PARTS, type KeyspacePart, partsOf } from "./keyspace-parts.ts";
-import { toKeyspaceRecord } from "./keyspace-record.ts";
 import { refuseChangedMinimum, refuseNewMinimum } from "./min-in-sync.ts";
-import { missingAmong } from "./missing-names.ts";
+import { bool, list, struct, text } from "../../../../common/base/codec.ts";
+import type { KeyspaceRecord, ListKeyspacesAnswer } from "../../../../common/wire/api.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
+import type { Answered } from "../../peers/methods.ts";
+import { defined } from "../../../../common/base/assert.ts";
+import { splitSpans } from "../directory/top-level.ts";
+
+const NO_SETTINGS: OptionalSettings = mapSettings(() => undefined);
+
+/** The keyspaces that have had one of the names in the shard, a present one included. */
+const NAME_USES = shardQuery(
+  "NameUses",
+  list(text),
+  list(struct({ name: text, mayHaveData: bool })),
+  ({ shard }, names) => {
+    const asked = new Set(names);
+    const deleted = shard.deletedKeyspaces.map(({ dataKind, name }) => {
+      return { name, mayHaveData: dataKind === "local" };
+    });
+    const present = shard.keyspaces.toValues().map(({ terms: { name } }) => {
+      return { name, mayHaveData: true };
+    });
+    return [...deleted, ...present].filter(({ name }) => asked.has(name));
+  },
+);
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
@@ -227,3 +254,62 @@ export const ROOT_ERRORS: Phrases<
   },
   groupNotFound: { reason: "WRONG_GROUP", text: (group) => `there is no metadata shard ${group}` },
 };
+
+// Which of a storage node's keyspaces are gone, so that it can forget them (law 45). A shard knows
+// the terms of its latest deletions. Of an earlier one it is unknown whether it left data behind.
+
+/** The root must have been read. The shards are asked only if a name is missing. */
+async function missingAmong(
+  groups: Serving,
+  names: readonly string[],
+  context: CallContext,
+): Answered<Pick<ListKeyspacesAnswer, "deletedWithoutData" | "missingNames">> {
+  const missingNames = names.filter((name) => !groups.rootState.keyspaceIds.has(name));
+  if (missingNames.length === 0) return ok({});
+  const parts = await queryShards(groups, NAME_USES, missingNames, context);
+  if (!parts.ok) return parts;
+  const uses = parts.value.flat();
+  const withoutData = new Set(uses.map(({ name }) => name));
+  for (const { mayHaveData, name } of uses) if (mayHaveData) withoutData.delete(name);
+  return ok({ missingNames, deletedWithoutData: [...withoutData] });
+}
+
+// A keyspace's record in the API, made of its settings in the root and its parts in the shards.
+
+function toKeyspaceRecord(
+  keyspace: RootKeyspace,
+  allParts: readonly KeyspacePart[] | undefined,
+): KeyspaceRecord {
+  const { keyspaceId, settings, state, spans, createdRevision } = keyspace;
+  const { group } = defined(spans[0], "a keyspace's spans tile it");
+  const parts = allParts?.filter((part) => part.keyspaceId === keyspaceId) ?? [];
+  const sum = (of: (part: KeyspacePart) => number): number =>
+    parts.reduce((total, part) => total + of(part), 0);
+  const { placement, requiredLabels } = policyOf(keyspace);
+  const chosen = chosenSettings({ ...keyspace, requiredLabels: fromLabels(requiredLabels) });
+  // A listing makes one for every keyspace, and a spread before so many fields takes 30 us.
+  return Object.assign({ ...NO_SETTINGS }, chosen, settings, {
+    placement,
+    deleting: keyspace.isDeleting,
+    replicasUpdated: keyspace.replicasRevision !== undefined || undefined,
+    pendingMinInSync: keyspace.pendingMinInSync,
+    missingCopies: sum((part) => part.missingCount) || undefined,
+    keyspaceId,
+    state,
+    group,
+    spans: splitSpans(keyspace),
+    createdRevision,
+    uncounted: allParts === undefined || undefined,
+    rangeCount: sum((part) => part.rangeCount),
+    unownedCount: sum((part) => part.unownedCount),
+    partitions: parts.length === spans.length ? countPartitions(parts) : undefined,
+  });
+}
+
+/** The number of ranges, if their ids have one prefix and no ordinal is missing. */
+function countPartitions(parts: readonly KeyspacePart[]): number | undefined {
+  const ids = parts.map((part) => part.lastPartition);
+  const count = parts.reduce((total, part) => total + part.rangeCount, 0);
+  const isOneRun = ids.every((id) => id && id.prefix === ids[0]?.prefix && id.ordinal < count);
+  return isOneRun ? count : undefined;
+}

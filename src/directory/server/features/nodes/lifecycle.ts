@@ -21,12 +21,28 @@ import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
 import { countUnflushed } from "./failed-flushes.ts";
-import { countOldCopies } from "./old-copies.ts";
 import { drainCounts } from "../../../balancer/explain/local-data.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
 import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
-import { preferLeader, shardQuery } from "../../calls/shard-queries.ts";
+import { preferLeader, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../../common/base/codec.ts";
+import type { DescribeNodeAnswer, DescribeNodeRequest } from "../../../../common/wire/api.ts";
+import type { Answered } from "../../peers/methods.ts";
+
+const NONE: OldCopies = { retired: 0, ordered: 0 };
+
+const OLD_COPIES: ShardQuery<string, OldCopies> = shardQuery(
+  "OldCopies",
+  text,
+  struct({ retired: uint, ordered: uint }),
+  ({ shard }, nodeId) => {
+    const { deletions, movers, retired } = shard.moves;
+    // Only a node with a mover deletes anything.
+    if (!movers.has(nodeId)) return NONE;
+    const lists = retired.toValues().filter((list) => list.some((one) => one.nodeId === nodeId));
+    return { retired: lists.length, ordered: deletions.get(nodeId)?.length ?? 0 };
+  },
+);
 
 export const drainNode: Handler<"drainNode"> = async (
   groups,
@@ -242,3 +258,25 @@ export const ROOT_ERRORS: Phrases<"nodeNotFound" | "nodeRestarted"> = {
       `storage node ${id} has registered again in the meantime; check it, and try again`,
   },
 };
+
+// Counts the copies that have moved away from a storage node and are still on its disk. A copy is
+// first retired, then its deletion is ordered, and it counts until the node has confirmed that.
+
+interface OldCopies {
+  readonly retired: number;
+  readonly ordered: number;
+}
+
+async function countOldCopies(
+  groups: Serving,
+  { allowPartial, nodeId }: DescribeNodeRequest,
+  context: CallContext,
+): Answered<Pick<DescribeNodeAnswer, "oldCopies" | "oldCopiesKept" | "unavailableGroups">> {
+  const asked = { query: OLD_COPIES, question: nodeId, allowPartial };
+  const survey = await surveyShards(groups, asked, context);
+  if (!survey.ok) return survey;
+  const { parts, unavailableGroups } = survey.value;
+  const oldCopiesKept = parts.reduce((sum, { retired }) => sum + retired, 0);
+  const oldCopies = parts.reduce((sum, { ordered }) => sum + ordered, oldCopiesKept);
+  return ok({ oldCopies, oldCopiesKept, unavailableGroups });
+}

@@ -13,16 +13,25 @@ import { NODES_PER_MS, Planner } from "../../../balancer/planner.ts";
 import { isUnchanged } from "../../../balancer/observe/processes.ts";
 import { Readiness } from "../../../balancer/observe/readiness/readiness.ts";
 import { TUNING } from "../../../balancer/tuning.ts";
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
+import { automaticKeyspaces, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Schedule, Work } from "../../groups/duty-runner.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { Executor } from "./executor.ts";
-import { nextBar } from "./inheritance-bar.ts";
 import { logAborts, moveUpkeep } from "./move-upkeep.ts";
-import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
+import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
+import { type BarInheritance, barOf, NO_BAR } from "../../../machine/shard/grants/inheritance.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import { SLICE_SIZE } from "../../../machine/shard/grants/pacing.ts";
+
+const NODES_PER_ENTRY = 1_000;
+
+/** With more nodes crashing than this, the release is at fault, and moving ranges does not help. */
+const NODES_MAX = 1_000;
 
 /** The least time between two looks at the moves. */
 const UPKEEP_EVERY_MS = 200;
@@ -191,4 +200,53 @@ export class PlacementController {
     const commands = [...moveUpkeep(source, copies), ...this.#surplus.next(source, copies.cluster)];
     return commands.map((command) => this.executor.submit(command));
   }
+}
+
+// Keeps the shard's list of the nodes that inherit no ranges at a restart (law 44) equal to the
+// nodes whose crashes the leader is watching.
+
+/** Returns the command that is due, if one is. */
+function nextBar({ observations, root, shard }: ViewSource): BarInheritance[] {
+  const crashing = observations.blame.watchedNodeIds();
+  const automatic = crashing.length === 0 ? [] : automaticKeyspaces(root, shard);
+  const watched = automatic.length === 0 ? [] : crashing;
+  const nodeIds = watched.slice(0, NODES_MAX).toSorted(compareStrings);
+  const keyspaceIds = automatic.map(({ terms }) => terms.keyspaceId);
+  const [wanted, present] = [
+    nodeIds.length === 0 ? NO_BAR : { nodeIds, keyspaceIds },
+    barOf(shard),
+  ];
+  const isSame =
+    wanted.nodeIds.join() === present.nodeIds.join() &&
+    wanted.keyspaceIds.join() === present.keyspaceIds.join();
+  return isSame ? [] : [{ kind: "barInheritance", ...wanted }];
+}
+
+// What a shard has yet to learn from the root's registry of storage nodes: the data directories of
+// sessions that were opened before the upgrade, and which nodes were removed. And that its grants
+// are paced, once it has enough ranges to need them.
+
+function nextRegistrySync(root: RootState, shard: ShardState): ShardCommand | undefined {
+  if (shard.sliceSize === undefined) {
+    const staged = shard.imports.toValues().reduce((sum, { draft }) => sum + draft.rowCount, 0);
+    if (shard.rangesById.size + staged > SLICE_SIZE)
+      return { kind: "paceGrants", sliceSize: SLICE_SIZE };
+  }
+  const sessions = shard.sessions.toValues().flatMap(({ identity, incarnation, nodeId }) => {
+    // A node with a session cannot have been removed, so its id still names the same directory.
+    const node = identity === undefined ? root.nodes.get(nodeId) : undefined;
+    const isKnown = node !== undefined && node.incarnation >= incarnation;
+    return isKnown ? [{ nodeId, incarnation, dataUuid: node.dataUuid }] : [];
+  });
+  if (sessions.length > 0) {
+    return { kind: "identifySessions", sessions: sessions.slice(0, NODES_PER_ENTRY) };
+  }
+  if (root.nodeRemovedRevision === 0) return undefined;
+  const rootRevision = root.nodeRemovedRevision;
+  const nodeIds = [...shard.incarnations.entries()].flatMap(([nodeId, { incarnation }]) => {
+    const isGone = !root.nodes.has(nodeId) && !shard.sessions.has(nodeId);
+    return isGone && incarnation <= rootRevision ? [nodeId] : [];
+  });
+  if (nodeIds.length === 0) return undefined;
+  return { kind: "forgetNodes", nodeIds: nodeIds.slice(0, NODES_PER_ENTRY), rootRevision };
 }

@@ -17,12 +17,15 @@ import { isRebuilding, missingReports, restoreBlock } from "../../../machine/sha
 import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import type { Finding } from "../../../verdict/problems.ts";
-import { causeOf } from "../../../verdict/range-cause.ts";
+import { causeOf, divided } from "../../../verdict/range-cause.ts";
 import { explanationOf } from "../ranges/placement.ts";
 import { blockedDrains } from "./drain-findings.ts";
-import { loadFindings } from "./load-findings.ts";
 import { manualFindings } from "./manual-findings.ts";
 import { stuckMoves } from "./move-findings.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { findingText } from "../../../balancer/explain/balancing.ts";
+
+const LISTED = new Set(["appendOnly", "noSplitKey", "slowToLoad"]);
 
 /** The most ranges with a missing copy that are examined in one keyspace. */
 export const EXAMINED_MAX = 10_000;
@@ -152,4 +155,22 @@ export function refusalTest(source: ViewSource, keyspace: Keyspace): (slot: Rang
   return (slot) =>
     view !== undefined &&
     workingIds(copies, view, copies.rangeOf(keyspace, slot)).length < minInSync;
+}
+
+// Hot edges, and the ranges whose splits or moves for load have not helped (law 59).
+
+function* loadFindings(source: ViewSource): Generator<Finding> {
+  // An older server could not list a problem of this kind.
+  if (source.root.version < DURABILITY_VERSION) return;
+  for (const keyspace of source.shard.keyspaces.values()) {
+    const findings = (source.advisor?.findingsOf(source, keyspace) ?? []).filter(
+      ({ kind, steps }) => LISTED.has(kind) || steps !== undefined,
+    );
+    const [first] = findings;
+    if (first === undefined) continue;
+    const { name } = keyspace.terms;
+    const why = divided(`in range ${first.rangeId}, ${findingText(first)}`);
+    const { size: count } = new Set(findings.map(({ rangeId }) => rangeId));
+    yield { kind: "rangesUneven", subject: name, keyspace: name, count, ...why };
+  }
 }

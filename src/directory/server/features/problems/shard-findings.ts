@@ -4,7 +4,7 @@
  */
 
 import { secondsText } from "../../../balancer/explain/local-data.ts";
-import { clusterView } from "../../../balancer/view/read-cluster.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { type Codec, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { type Finding, inOrder } from "../../../verdict/problems.ts";
 import { restoreFindings } from "../../../verdict/restore.ts";
@@ -15,8 +15,6 @@ import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { strayFindings } from "../lineage/strays.ts";
 import { witnessFindings } from "../lineage/witnesses.ts";
 import { loadsOf } from "../load/shard-loads.ts";
-import { awaitedCopyFindings } from "./awaited-copies.ts";
-import { crashFindings } from "./crash-findings.ts";
 import { keyRuleFindings } from "./key-rules.ts";
 import { linkFindings } from "./links.ts";
 import {
@@ -27,6 +25,10 @@ import {
   type Presence,
 } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { named, releaseText, suspicionText } from "../../../balancer/explain/crashes.ts";
+import { BLAME_TUNING, crashesText } from "../../../balancer/observe/blame/suspects.ts";
+import type { ClusterView } from "../../../balancer/view/cluster.ts";
 
 export interface ShardFindings {
   readonly findings: readonly Finding[];
@@ -120,4 +122,49 @@ export function carryingRounder(): (rate: number) => number {
     total += rate;
     return Math.round(total) - before;
   };
+}
+
+// Ranges that have an owner, but are not served until a node with another copy answers (law 38).
+
+function* awaitedCopyFindings(source: ViewSource): Generator<Finding> {
+  const { nowMs, observations, root, shard } = source;
+  // An older server could not list a problem of this kind.
+  if (root.version < DURABILITY_VERSION) return;
+  for (const session of shard.sessions.values()) {
+    for (const awaited of observations.awaitedCopies.of(session, nowMs) ?? []) {
+      const { keyspace, nodeId: subject, rangeCount } = awaited;
+      const count = Math.min(
+        rangeCount,
+        session.held.get(root.keyspaceIds.get(keyspace) ?? 0)?.size ?? 0,
+      );
+      const cause = `their owner ${session.nodeId} cannot tell whether it has the same writes`;
+      if (count === 0 || !root.nodes.has(subject)) continue;
+      const remedy = shard.sessions.has(subject)
+        ? `check that ${session.nodeId} reaches the transfer address of ${subject}`
+        : undefined;
+      yield { kind: "copyAwaited", subject, keyspace, count, cause, remedy };
+    }
+  }
+}
+
+// The suspects of crashes (law 44): the release, single nodes, or ranges.
+
+function* crashFindings(source: ViewSource, cluster: ClusterView): Generator<Finding> {
+  const { cases, releaseVictimIds } = source.observations.blame;
+  if (releaseVictimIds.length > 0) {
+    yield { kind: "releaseSuspect", subject: "release", cause: releaseText(releaseVictimIds) };
+  }
+  for (const { blame, nodeId: subject } of cluster.nodes.values()) {
+    if (blame?.state === "sick") yield { kind: "nodeCrashing", subject, cause: crashesText(blame) };
+  }
+  for (const suspects of new Map(cases.suspects.map((one) => [one.caseId, one])).values()) {
+    const { crashCount, holders, isParked, rangeIds, unowned } = suspects;
+    const [keyspace] = unowned.keys();
+    // Two crashes in turn happen by chance.
+    if (crashCount < BLAME_TUNING.crashCount || keyspace === undefined) continue;
+    const which = `${rangeIds.length === 1 ? "range" : "one of"} ${named(rangeIds)}`;
+    const state = isParked && holders.size === 0 ? "parked" : "on trial";
+    const cause = `${which} is ${state}, because ${suspicionText(suspects)}`;
+    yield { kind: "rangeSuspect", subject: keyspace, keyspace, count: rangeIds.length, cause };
+  }
 }

@@ -6,38 +6,50 @@
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
-import { filterFingerprint, filterToText, type Watched } from "../../../fanout/filter.ts";
-import { encodeToken } from "../../../fanout/tokens.ts";
-import { type CursorFrame, WatchCursor } from "../../../fanout/watch-cursor.ts";
+import {
+  filterFingerprint,
+  filterToText,
+  ownerIdOf,
+  type Watched,
+  type WatchFilter,
+} from "../../../fanout/filter.ts";
+import { decodeToken, encodeToken } from "../../../fanout/tokens.ts";
+import { type CursorFrame, type Snapshot, WatchCursor } from "../../../fanout/watch-cursor.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { DirectoryService, StreamContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { type ReadSlices, SLICE_COST } from "../../groups/read-slices.ts";
 import {
+  badToken,
+  beforeOrigin,
   compacted,
   cutOff,
   draining,
+  oneShardOnly,
   shardsChanged,
   tooManySnapshots,
-  oneShardOnly,
 } from "./endings.ts";
 import type { Feed, FindFeed } from "./feed.ts";
 import { coversAllShards } from "./merged-watch.ts";
 import { closingNews, type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";
-import {
-  needsProgress,
-  sleepsThrough,
-  sparseIntervalMs,
-  summonsOf,
-  type Watching,
-} from "./own-views.ts";
-import { SharedFrames } from "./shared-frames.ts";
-import { SharedSnapshots } from "./shared-snapshots.ts";
 import { SnapshotBudget } from "./snapshot-budget.ts";
-import { resumePoint } from "./resume-point.ts";
 import { noticesAfter, withNotices } from "./split-notices.ts";
+import { OwnerIndex } from "../../../fanout/owner-index.ts";
+import { Recent } from "../../../../common/base/collections/recent.ts";
+import type { WatchFrame } from "../../../../common/wire/api.ts";
+
+/** About twice so many are kept, most of them small. */
+const FRAMES_KEPT = 32;
+/** Frames are dropped after a whole period of this length in which none was kept or found. */
+const IDLE_MS = 1_000;
+
+/** Keeps the token fresh, and bounds how long a stuck watch without news goes unnoticed. */
+const SPARSE_PROGRESS_MS = 20_000;
+
+/** Longer than those that come at one moment wait for their turn. */
+const KEPT_MS = 1_000;
 
 /** A quiet watch hears of its position this often. */
 export const PROGRESS_MS = 2_000;
@@ -372,5 +384,178 @@ export function toWatchFrame<R extends Watched>(
     }
     case "progress":
       return { header, resumeToken: token(), kind: "progress" };
+  }
+}
+
+// What watches begin with. A list of a million ranges takes 16 MB and some ten milliseconds, and
+// after a failure thousands of watches begin at one moment: those that ask for the same share it,
+// and are told by the history what has changed since (law 22).
+
+class SharedSnapshots<R> {
+  readonly #timers: Pick<Timers, "after">;
+  readonly #kept = new Map<string, Snapshot<R>>();
+
+  constructor(timers: Pick<Timers, "after">) {
+    this.#timers = timers;
+  }
+
+  /** One that is not older than `notBefore`; `watcher` names the group and the filter. */
+  take(watcher: string, notBefore: Revision, make: () => Snapshot<R>): Snapshot<R> {
+    const kept = this.#kept.get(watcher);
+    if (kept !== undefined && kept.revision >= notBefore) return kept;
+    if (this.#kept.size === 0) this.#timers.after(KEPT_MS, () => this.#kept.clear());
+    const made = make();
+    this.#kept.set(watcher, made);
+    return made;
+  }
+}
+
+// The watch of a storage node on what it owns. It carries the node's summons (decision 0090), and
+// sleeps through the changes of other nodes. While the node's renewals would reveal that the watch
+// is stuck, it sends progress rarely (decision 0090).
+
+interface Watching<R extends Watched> {
+  readonly feed: Feed<R>;
+  readonly filter: WatchFilter;
+  readonly cursor: WatchCursor<R>;
+  /** Of the watcher's last token: the cursor moves on without a word while nothing matches. */
+  tokenAt: Revision | undefined;
+  toldSummons: Revision | undefined;
+  readonly sparseProgress: boolean;
+}
+
+/** undefined: the watch is not a node's own view, or the feed is a router's. */
+function summonsOf<R extends Watched>(feed: Feed<R>, filter: WatchFilter): Revision | undefined {
+  const ownerId = ownerIdOf(filter);
+  return ownerId === undefined ? undefined : feed.summonedRevision?.(ownerId);
+}
+
+/** How long the watch may be silent after a progress frame; undefined: no longer than others. */
+function sparseIntervalMs<R extends Watched>(watching: Watching<R>): number | undefined {
+  const { nodeId, ownerIncarnation } = watching.filter;
+  if (!watching.sparseProgress || nodeId === undefined || ownerIncarnation === undefined)
+    return undefined;
+  const isChecked = watching.feed.renewalsCheckWatch?.(nodeId, ownerIncarnation) === true;
+  return isChecked ? SPARSE_PROGRESS_MS : undefined;
+}
+
+/**
+ * Whether the node needs a progress frame now. With sparse progress, its token must pass every
+ * revision that a renewal can name or require, even one that the watch has no change for.
+ */
+function needsProgress<R extends Watched>(watching: Watching<R>): boolean {
+  const { feed, filter, sparseProgress, tokenAt = 0, toldSummons } = watching;
+  if (summonsOf(feed, filter) !== toldSummons) return true;
+  const ownerId = toldSummons === undefined ? undefined : ownerIdOf(filter);
+  if (!sparseProgress || ownerId === undefined || tokenAt >= feed.history.revision) return false;
+  const changedAt = OwnerIndex.of(feed.history).lastOf(ownerId) ?? 0;
+  return Math.max(changedAt, feed.oldestRenewableView?.(ownerId) ?? 0) > tokenAt;
+}
+
+/** Whether the feed's news is certain to give the watch nothing to send. */
+function sleepsThrough<R extends Watched>(watching: Watching<R>): boolean {
+  const { cursor, feed, filter, tokenAt, toldSummons } = watching;
+  if (toldSummons === undefined || tokenAt === undefined || filter.keyspaceId !== undefined)
+    return false;
+  if (needsProgress(watching) || feed.currentAtMs() === -Infinity) return false;
+  if (feed.history.isFading(tokenAt) || noticesAfter(watching, tokenAt).length > 0) return false;
+  return cursor.passOthers();
+}
+
+// Where the watch of one shard begins: checks its resume token against the feed.
+
+/**
+ * Where the watch goes on; undefined: with a snapshot. A token of the future waits for the feed
+ * to get there, up to the timeout (law 21).
+ */
+async function resumePoint<R extends Watched>(
+  feed: Feed<R>,
+  fingerprint: number,
+  request: api.WatchRequest,
+  timeoutMs: number,
+): Promise<Result<Revision | undefined, api.Refusal>> {
+  const { failIfCompacted, resumeToken } = request;
+  if (resumeToken === undefined) {
+    // The snapshot must not be older than what the client was told before it asked.
+    const refused = await feed.reach("present", timeoutMs);
+    return refused === undefined ? ok(undefined) : failed(refused);
+  }
+  const token = decodeToken(resumeToken);
+  if (!token.ok) return failed(badToken(token.error));
+  const { clusterId, generation, positions } = token.value;
+  const own = feed.header(feed.history.revision);
+  if (clusterId !== own.clusterId) {
+    const metadata = { cluster_id: own.clusterId, token_cluster_id: clusterId };
+    const message =
+      `the token is from cluster ${clusterId}, this is ${own.clusterId}; ` +
+      "start again without one";
+    return failed(refusal("CLUSTER_MISMATCH", message, { metadata, field: "resume_token" }));
+  }
+  const position = positions[0];
+  if (generation !== own.generation && own.revision === 0) {
+    return failed(refusal("TRANSIENT", "this server has not loaded its state yet; try another"));
+  }
+  if (generation !== own.generation || position === undefined) {
+    return failed(
+      badToken("it is from another generation of the cluster, before or after a restore"),
+    );
+  }
+  if (token.value.filterFingerprint !== fingerprint || positions.length !== 1) {
+    return failed(badToken("it was issued for another filter"));
+  }
+  if (position.group !== feed.group) return failed(badToken("it is from another group"));
+  if (position.revision < (feed.originRevision() ?? 0)) return failed(beforeOrigin(feed.group));
+  // A marked snapshot, too, is refused by a client that has seen a later revision (law 19).
+  const startsOver = position.revision < feed.history.floor && !failIfCompacted;
+  const refused = await feed.reach(startsOver ? "present" : position.revision, timeoutMs);
+  return refused === undefined ? ok(position.revision) : failed(refused);
+}
+
+// Frames that several watches are to get: those with the same filter that stand at the same place.
+// Each is made once, and so are its bytes, which go by the frame itself (law 22). The records of a
+// full frame take several MB. So nothing is kept for a watch that is alone with its filter, as a
+// storage node's is, and everything is dropped once no more frames are shared.
+
+class SharedFrames {
+  readonly #timers: Pick<Timers, "after">;
+  readonly #watchCounts = new Map<string, number>();
+  #kept: Recent<string, WatchFrame> | undefined;
+  #wasUsed = false;
+
+  constructor(timers: Pick<Timers, "after">) {
+    this.#timers = timers;
+  }
+
+  /** Counts a watch until the returned function is called. `watcher` names its filter. */
+  join(watcher: string): () => void {
+    const add = (step: number): void => {
+      const count = (this.#watchCounts.get(watcher) ?? 0) + step;
+      if (count === 0) this.#watchCounts.delete(watcher);
+      else this.#watchCounts.set(watcher, count);
+    };
+    add(1);
+    return () => add(-1);
+  }
+
+  /** `place` names the filter, too: whoever stands there is to get this frame and no other. */
+  find(place: string): WatchFrame | undefined {
+    const frame = this.#kept?.get(place);
+    if (frame !== undefined) this.#wasUsed = true;
+    return frame;
+  }
+
+  keep(watcher: string, place: string, frame: WatchFrame): void {
+    if (this.#watchCounts.get(watcher) === 1) return;
+    if (this.#kept === undefined) this.#dropWhenIdle();
+    (this.#kept ??= new Recent(FRAMES_KEPT)).set(place, frame);
+    this.#wasUsed = true;
+  }
+
+  #dropWhenIdle(): void {
+    this.#wasUsed = false;
+    this.#timers.after(IDLE_MS, () => {
+      if (this.#wasUsed) this.#dropWhenIdle();
+      else this.#kept = undefined;
+    });
   }
 }

@@ -13,6 +13,8 @@ import {
   finalPeriodsOf,
   isAnchored,
   issuerOf,
+  isValid,
+  missingKeyUsage,
   periodOf,
 } from "../../../../common/tls/chain.ts";
 import { identityText, type Role } from "../../../../common/tls/identity.ts";
@@ -27,7 +29,10 @@ import { TokenVerifier } from "./tokens.ts";
 import { acceptsPlain, dialsPlain, modeOf } from "../../../../common/tls/mode.ts";
 import type { TlsStatus } from "../../../../common/wire/rpcs/cluster/status.ts";
 import type { PlainMetrics } from "../../../admin/plain-metrics.ts";
-import { certificateProblem, usageProblem } from "./own-certificate.ts";
+import { isIP } from "node:net";
+import { splitAddress } from "../../config/schema.ts";
+
+const WILDCARD = /^(?:0\.0\.0\.0|[0:]+)$/;
 
 const REFRESH_EVERY_MS = 1_000;
 const NO_TOKENS: Presented = {
@@ -335,4 +340,38 @@ function checkOwn({ identity }: TlsMaterial, own: OwnIdentity, path: string): vo
   const found = identity === undefined ? "has no identity" : `is for ${identityText(identity)}`;
   const needed = `cadastre://${own.role}/${own.name ?? "NAME"}`;
   throw new TlsError(`${path} ${found}; this process needs a certificate with the URI ${needed}`);
+}
+
+// Checks a server's certificate as its callers will. With `tls.mode: accept` nobody dials with TLS
+// yet, so a bad certificate would otherwise show only at the next step, by cutting the server off.
+
+/** Why callers that dial `addresses` with TLS will reject the certificate, and the remedy. */
+function certificateProblem(
+  material: TlsMaterial,
+  addresses: readonly string[],
+  nowMs: number,
+): string | undefined {
+  const { authorities, certificate, identity } = material;
+  if (certificate === undefined) return undefined;
+  const path = ownPath(material, nowMs);
+  if (!isValid(path, nowMs)) return "the certificate or an issuer is not valid now; renew it";
+  // A router may have an issuer of its own, but servers verify each other by the same CAs.
+  if (identity?.role === "peer" && !isAnchored(path, authorities)) {
+    return "the certificate leads to no CA in tls.ca; append its issuers, or add its CA to tls.ca";
+  }
+  const all = new Set(addresses.map((address) => splitAddress(address).host));
+  const hosts = [...all].filter((host) => !WILDCARD.test(host));
+  const missing = hosts.find(
+    (host) => !(isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)),
+  );
+  if (missing !== undefined) {
+    return `the certificate does not name ${missing}; issue one with --host ${hosts.join(",")}`;
+  }
+  return usageProblem(material);
+}
+
+/** A server or router both listens and dials with its certificate. */
+function usageProblem({ certificate }: TlsMaterial): string | undefined {
+  const usage = certificate && missingKeyUsage(certificate);
+  return usage && `the certificate lacks the key usage ${usage}; issue one that has it`;
 }

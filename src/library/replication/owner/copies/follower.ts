@@ -10,23 +10,33 @@
 import type { GroupId, Incarnation } from "../../../../common/base/brands.ts";
 import { CoordinationError } from "../../../client/errors.ts";
 import { DELAYS, Retry } from "../../../client/retry.ts";
-import { sleep, Waker } from "../../../client/wait.ts";
-import type { CopyRef, GetCopyAnswer } from "../../../../common/wire/api.ts";
+import { limited, sleep, Waker } from "../../../client/wait.ts";
+import type { CopyRef, CopyReport, GetCopyAnswer } from "../../../../common/wire/api.ts";
 import { expectReply } from "../../exchange.ts";
-import type { Reply, Request } from "../../messages.ts";
+import type { Batch, Reply, Request } from "../../messages.ts";
 import { messageOf, NoRoom } from "../../ports.ts";
-import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../../range-mover.ts";
+import {
+  bytesOf,
+  changeBytes,
+  isRangeMover,
+  type LoggedChange,
+  type SelfReplicatingStore,
+} from "../../range-mover.ts";
 import type { Tail } from "../../store/tail.ts";
 import { StoreError } from "../../store/watched-store.ts";
-import { reportCaughtUp } from "./caught-up.ts";
 import type { Claim } from "../claim.ts";
 import type { OwnerContext, Report } from "../context.ts";
 import { Diverged, Feed, type Progress } from "./feed.ts";
 import type { FollowedRange } from "./followed-range.ts";
 import { type Link, type Parcel, type LinkedCopy, TICK_MS } from "../link.ts";
-import { Outbox } from "./outbox.ts";
 import { Session } from "../session.ts";
 import { isOutgrown, OUTGROWN, Throttle } from "./throttle.ts";
+
+/** Well below the time after which the shard aborts a move that makes no progress. */
+const WAITING_EVERY_MS = 4_000;
+const ASK_AGAIN_MS = 2_000;
+/** A waiting move keeps other moves of its range and its nodes from starting. */
+const PUT_OFF_MS_MAX = 120_000;
 
 const REPORT_EVERY_MS = 1_000;
 const POLL_MS = 10;
@@ -390,5 +400,100 @@ export class Follower implements LinkedCopy {
     this.#reportedAtMs = nowMs;
     const position = { epoch: this.#of.descriptor.epoch, offset };
     void this.#of.report(this, { event, position, progress: { ...this.#progress } });
+  }
+}
+
+// Reports that a new copy has caught up. For the destination of a move that report records a
+// successor, and the lease is no longer renewed. So the application finishes with the range first,
+// and a move for balance waits for a moment without running requests (law 40).
+
+interface LevelCopy {
+  readonly rangeId: string;
+  /** Without `handOverCause` the owner stays, or the cluster cannot wait for it. */
+  readonly copy: GetCopyAnswer | undefined;
+  readonly progress: CopyReport["progress"];
+  /** Aborts when the copy is no longer fed. */
+  readonly signal: AbortSignal;
+  readonly report: (report: Report, isRepeated: boolean) => Promise<unknown>;
+}
+
+async function reportCaughtUp(
+  { clock, reports, timers, vacate }: OwnerContext,
+  { copy, progress, rangeId, report, signal }: LevelCopy,
+): Promise<unknown> {
+  if (copy?.isOfEmptyRange === true) await reports.gather();
+  const cause = copy?.handOverCause;
+  const startMs = clock.nowMs();
+  let [isVacant, reportedMs] = [false, startMs];
+  let vacating: Promise<boolean> | undefined;
+  while (cause !== undefined) {
+    if (vacating === undefined && clock.nowMs() - startMs > PUT_OFF_MS_MAX) {
+      const why =
+        "it was put off, because requests at the owner outlast drainMs or its flush fails";
+      return report({ event: "withdrawn", why }, true);
+    }
+    vacating ??= vacate(rangeId, cause, signal);
+    const ended = await limited(vacating, timers, WAITING_EVERY_MS, signal);
+    if (signal.aborted) return undefined;
+    if (ended.kind === "answered") [isVacant, vacating] = [ended.value, undefined];
+    if (isVacant) break;
+    if (clock.nowMs() - reportedMs >= WAITING_EVERY_MS / 2) {
+      reportedMs = clock.nowMs();
+      void report({ event: "waiting", progress }, false);
+    }
+    if (vacating === undefined) await sleep(timers, ASK_AGAIN_MS, signal);
+  }
+  return report({ event: "caughtUp", progress }, true);
+}
+
+// The writes that a live copy has yet to be sent, in the order of the owner's log.
+
+class Outbox {
+  readonly #maxBytes: number;
+  #changes: LoggedChange[] = [];
+  #bytes = 0;
+  /** The copy's version after the last batch. */
+  #from = 0;
+  #to = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#changes.length === 0;
+  }
+
+  /** This matters only while no request waits for the copy. Waiting requests bound it otherwise. */
+  get isFull(): boolean {
+    return this.#bytes > this.#maxBytes;
+  }
+
+  /** The catch-up reads the log by itself, so it may be ahead of the tail. */
+  push(change: LoggedChange): void {
+    if (change.position <= this.#to) return;
+    this.#changes.push(change);
+    this.#bytes += changeBytes(change);
+  }
+
+  startAfter(from: number, to: number): void {
+    [this.#from, this.#to] = [from, to];
+    this.#changes = this.#changes.filter(({ position }) => position > to);
+    this.#bytes = bytesOf(this.#changes);
+  }
+
+  /** `readTo`: every change up to this position has been pushed. */
+  take(maxBytes: number, readTo: number): Pick<Batch, "changes" | "from" | "to"> {
+    let [count, bytes] = [0, 0];
+    for (const change of this.#changes) {
+      if (bytes >= maxBytes) break;
+      bytes += changeBytes(change);
+      this.#from = change.position;
+      count++;
+    }
+    const changes = this.#changes.splice(0, count);
+    this.#bytes -= bytes;
+    this.#to = Math.max(this.#to, this.#from, this.isEmpty ? readTo : 0);
+    return { changes, from: this.#from, to: this.#to };
   }
 }
