@@ -2,8 +2,9 @@
 // from there: in the small clone of small-clone.ts.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync } from "node:fs";
+import { cpSync, readdirSync, renameSync } from "node:fs";
 import { createRequire } from "node:module";
+import path from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { z } from "zod";
 import { endOf, hasSaid, SmallClone } from "./small-clone.ts";
@@ -67,10 +68,10 @@ describe("a start", () => {
   test("generates again when a proto changed, and keeps nothing of one that is gone", async () => {
     const generated = path.join(clone.root, "src/common/wire/generated");
     await clone.run("bootstrap.mjs", "build");
-    expect(fs.readdirSync(generated)).toEqual([".stamp", "a.ts"]);
-    fs.renameSync(path.join(clone.root, "proto/a.ts"), path.join(clone.root, "proto/b.ts"));
+    expect(readdirSync(generated)).toEqual([".stamp", "a.ts"]);
+    renameSync(path.join(clone.root, "proto/a.ts"), path.join(clone.root, "proto/b.ts"));
     await clone.run("bootstrap.mjs", "build");
-    expect(fs.readdirSync(generated)).toEqual([".stamp", "b.ts"]);
+    expect(readdirSync(generated)).toEqual([".stamp", "b.ts"]);
   });
 
   test("passes the exit code on", async () => {
