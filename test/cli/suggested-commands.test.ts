@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { commandLine } from "../../src/common/base/text/command-line.ts";
-import { problemsOf } from "../../src/directory/verdict/problems.ts";
+import { problemsOf } from "../../src/directory/health/problems.ts";
 import { there } from "../there.ts";
 import { readSources } from "../tidy/source.ts";
 import { Operator } from "./placement/operator.ts";

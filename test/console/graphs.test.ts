@@ -16,7 +16,7 @@ import {
   withSample,
 } from "../../src/directory/console/model/series.tsx";
 import type { Keyspace, KeyspaceList, NodeHealth } from "../../src/directory/console/records.tsx";
-import { carryingRounder } from "../../src/directory/server/features/problems/shard-findings.ts";
+import { carryingRounder } from "../../src/directory/health/findings/shard-findings.ts";
 import { statusOf } from "./statuses.ts";
 
 function seriesOf(values: readonly (number | undefined)[]): Series {

@@ -1,7 +1,7 @@
 // Alerts and panels name only metrics that exist, and every alert has an entry in the runbook.
 import { expect, test } from "vitest";
 import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
-import { PROBLEM_KINDS } from "../../src/directory/verdict/problems.ts";
+import { PROBLEM_KINDS } from "../../src/directory/health/problems.ts";
 import { alertRules, dashboardQueries, readRepositoryFile } from "./monitoring.ts";
 
 test("every metric of an alert or a panel is in the generated list of metrics", () => {

@@ -114,11 +114,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/import/large-import integration/import/limits integration/placement",
   },
   {
-    sources: "src/directory/console src/directory/admin src/directory/verdict",
+    sources: "src/directory/console src/directory/admin src/directory/health",
     tests: "integration/console integration/http/event-source integration/http/documented",
   },
   {
-    sources: "src/cli src/directory/admin src/directory/server/process src/directory/verdict",
+    sources: "src/cli src/directory/admin src/directory/server/process src/directory/health",
     tests: `compat/released-output integration/cli/bad-circumstances integration/cli/dev
       integration/cli/dev-cluster integration/cli/failed-output`,
   },

@@ -5,8 +5,8 @@ import {
   clusterHealth,
   type ServerAnswer,
   unaskedAddresses,
-} from "../../src/directory/verdict/cluster-health.ts";
-import { isFounding } from "../../src/directory/verdict/no-members.ts";
+} from "../../src/directory/health/cluster-health.ts";
+import { isFounding } from "../../src/directory/health/no-members.ts";
 import type { GroupStatus } from "../../src/common/wire/api.ts";
 import { listedServer } from "../cli/commands/fake-directory.ts";
 

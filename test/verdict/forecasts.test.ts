@@ -2,11 +2,8 @@
 import { expect, test } from "vitest";
 import { MIB } from "../../src/common/base/room.ts";
 import type { ResourceUsage } from "../../src/common/wire/rpcs/cluster/status.ts";
-import {
-  IDLE_NODES,
-  idleFindings,
-} from "../../src/directory/server/features/problems/idle-nodes.ts";
-import { NODE_CERTIFICATES } from "../../src/directory/server/features/problems/node-certificates.ts";
+import { IDLE_NODES, idleFindings } from "../../src/directory/health/findings/idle-nodes.ts";
+import { NODE_CERTIFICATES } from "../../src/directory/health/findings/node-certificates.ts";
 import {
   createServerCore,
   type ServerCoreOptions,

@@ -1,7 +1,7 @@
 // Headroom for load and for data, in `status`, `node can-stop`, `top nodes` and the metrics.
 import { expect, test } from "vitest";
 import { headroomFor } from "../../src/common/base/headroom.ts";
-import { poolsOf } from "../../src/directory/server/features/headroom/pools.ts";
+import { poolsOf } from "../../src/directory/health/findings/headroom/pools.ts";
 import type { JoinOptions } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { SHARD, WAIT } from "../kit/virtual/cluster.ts";

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/common/base/brands.ts";
 import { MIB } from "../../src/common/base/room.ts";
-import { LOW_DISKS } from "../../src/directory/server/features/problems/disk-findings.ts";
-import { FINDINGS } from "../../src/directory/server/features/problems/shard-findings.ts";
+import { LOW_DISKS } from "../../src/directory/health/findings/disk-findings.ts";
+import { FINDINGS } from "../../src/directory/health/findings/shard-findings.ts";
 import { createServerCore } from "../../src/directory/server/process/server-core.ts";
 import { followerAndLeader } from "../kit/virtual/calls.ts";
 import { cadastreOf, VirtualClients } from "../kit/virtual/clients.ts";

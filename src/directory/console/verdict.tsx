@@ -3,9 +3,9 @@
 // Each level has a mark or a word as well as a colour.
 import type { VNode } from "preact";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { headlineCause } from "../verdict/problems.ts";
-import { quarantineFinding, quarantineIn } from "../verdict/quarantine.ts";
-import { nodeOfProblem } from "../verdict/subjects.ts";
+import { headlineCause } from "../health/problems.ts";
+import { quarantineFinding, quarantineIn } from "../health/quarantine.ts";
+import { nodeOfProblem } from "../health/subjects.ts";
 import { freshOf, usePolled } from "./api.tsx";
 import { useMoves } from "./cluster-pages.tsx";
 import { count, linkTo } from "./parts.tsx";

@@ -1,7 +1,7 @@
 // `cadastre status`: one screen, also with dead servers.
 import { expect, test } from "vitest";
 import { ok } from "../../../src/common/base/result.ts";
-import { problemsOf } from "../../../src/directory/verdict/problems.ts";
+import { problemsOf } from "../../../src/directory/health/problems.ts";
 import { FakeDirectory, listedServer } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

@@ -1,8 +1,8 @@
 // `keyspace show`, `node show`, and what `keyspace create` and `node list` tell a new user.
 import { describe, expect, test } from "vitest";
 import { OWNERS_COUNTED_MAX } from "../../../src/cli/verbs/keyspace/show.ts";
-import { problemsOf } from "../../../src/directory/verdict/problems.ts";
-import { isGeneral, nodeOfProblem } from "../../../src/directory/verdict/subjects.ts";
+import { problemsOf } from "../../../src/directory/health/problems.ts";
+import { isGeneral, nodeOfProblem } from "../../../src/directory/health/subjects.ts";
 import { there } from "../../there.ts";
 import { failureOf, Operator } from "./operator.ts";
 

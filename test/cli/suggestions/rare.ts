@@ -6,7 +6,7 @@ import type { ServerId } from "../../../src/common/base/brands.ts";
 import { commandLine } from "../../../src/common/base/text/command-line.ts";
 import { findingText } from "../../../src/directory/balancer/explain/balancing.ts";
 import { parkedText } from "../../../src/directory/balancer/explain/crashes.ts";
-import { problemsOf } from "../../../src/directory/verdict/problems.ts";
+import { problemsOf } from "../../../src/directory/health/problems.ts";
 import { backupOf, restore } from "../../backup/support.ts";
 import { there } from "../../there.ts";
 import { type Desk, LEASE_END_MS, type Scenario } from "./desk.ts";
@@ -162,7 +162,7 @@ export const RARE_SCENARIOS: readonly Scenario[] = [
     claim: "status with a listed server that is no member: it votes",
     async play(desk) {
       desk.placed.cluster.join(2 as ServerId);
-      const message = saidIn("directory/verdict/server-list.ts", "server-2:1");
+      const message = saidIn("directory/health/server-list.ts", "server-2:1");
       const voters = { voterServerIds: [1, 2] };
       const changed: unknown = JSON.parse(await desk.follow(message, "-o json"));
       expect(changed).toMatchObject({ groups: [voters, voters] });

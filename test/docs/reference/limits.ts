@@ -1,7 +1,7 @@
 // The limits of the public API, from the constants that enforce them.
 
 import { TRACKED_MAX } from "../../../src/directory/balancer/observe/load/windows.ts";
-import { EXAMINED_MAX } from "../../../src/directory/server/features/problems/range-findings.ts";
+import { EXAMINED_MAX } from "../../../src/directory/health/findings/range-findings.ts";
 import { BUCKETS_MAX } from "../../../src/common/keys/composite/buckets.ts";
 import { DEPTH_MAX } from "../../../src/common/keys/composite/tuple.ts";
 import { PARTITIONS_MAX } from "../../../src/common/keys/partitions.ts";

@@ -1,7 +1,7 @@
 // The alert rules, evaluated by promtool: none fires for a healthy cluster, and each fires for the
 // fault that it is about.
 import { expect, test } from "vitest";
-import type { ProblemKind } from "../../../src/directory/verdict/problems.ts";
+import type { ProblemKind } from "../../../src/directory/health/problems.ts";
 import { alertRules } from "../../deploy/monitoring.ts";
 import { alertNames, evaluate, firing, type Samples } from "./promtool.ts";
 

@@ -24,7 +24,7 @@ import type { Envelope } from "../../../src/directory/raft/messages.ts";
 import type { Entry } from "../../../src/directory/raft/types.ts";
 import { startTicker, type Ticker } from "../../../src/directory/replica/ticker.ts";
 import type { BackupPorts } from "../../../src/directory/server/features/backups/duties.ts";
-import { PROBE } from "../../../src/directory/server/features/problems/vitals.ts";
+import { PROBE } from "../../../src/directory/health/findings/vitals.ts";
 import type { ServerConfig } from "../../../src/directory/server/config/schema.ts";
 import type { HistoryBounds } from "../../../src/directory/fanout/history.ts";
 import {

@@ -1,6 +1,6 @@
 // `cadastre backup status` and `backup resume`: what a restored or recovered cluster waits for
 // before it grants ranges, and the operator's statements that end those waits.
-import { restoreFindings } from "../../../directory/verdict/restore.ts";
+import { restoreFindings } from "../../../directory/health/restore.ts";
 import { LAST_CALL_MS, type RestoreStatus } from "../../../common/wire/rpcs/cluster/backups.ts";
 import type { CliContext } from "../../context.ts";
 import { usageError } from "../../messages/failure.ts";

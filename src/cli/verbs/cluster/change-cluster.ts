@@ -7,7 +7,7 @@ import { EXIT } from "../../../common/wire/errors.ts";
 import { isSameCluster } from "../../../common/wire/rpcs/common.ts";
 import type { JsonValue } from "../../context.ts";
 import { CliError } from "../../messages/failure.ts";
-import { groupText } from "../../../directory/verdict/cluster-health.ts";
+import { groupText } from "../../../directory/health/cluster-health.ts";
 import { type GroupView, isIn, membershipText } from "./cluster-view.ts";
 import { noSuchGroup } from "./move-leader.ts";
 import type { GroupWish, OperatedCluster } from "./operated-cluster.ts";

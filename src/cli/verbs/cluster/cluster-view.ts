@@ -9,7 +9,7 @@ import {
   clusterHealth,
   groupText,
   type ServerAnswer,
-} from "../../../directory/verdict/cluster-health.ts";
+} from "../../../directory/health/cluster-health.ts";
 
 export interface GroupView {
   readonly group: GroupId;

@@ -12,7 +12,7 @@ import {
   groupText,
   membersOf,
   type ServerAnswer,
-} from "../../../directory/verdict/cluster-health.ts";
+} from "../../../directory/health/cluster-health.ts";
 
 export interface MembersView {
   readonly clusterId: string;

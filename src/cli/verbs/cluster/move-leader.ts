@@ -13,7 +13,7 @@ import {
   clusterHealth,
   groupText,
   type ServerAnswer,
-} from "../../../directory/verdict/cluster-health.ts";
+} from "../../../directory/health/cluster-health.ts";
 import type { Connection } from "../../verb-world.ts";
 
 /** Leaders may change while one is looked for, but not so often. */

@@ -14,7 +14,7 @@ import { EXIT, reasonRow } from "../../../common/wire/errors.ts";
 import { CliError } from "../../messages/failure.ts";
 import { failedAfter, ofOneCall } from "../../messages/follow-up.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
-import { groupText, type ServerAnswer } from "../../../directory/verdict/cluster-health.ts";
+import { groupText, type ServerAnswer } from "../../../directory/health/cluster-health.ts";
 import type { Connection } from "../../verb-world.ts";
 import {
   type ClusterView,

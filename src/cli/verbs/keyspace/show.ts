@@ -10,7 +10,7 @@ import type {
   Problem,
 } from "../../../common/wire/api.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
-import { isGeneral } from "../../../directory/verdict/subjects.ts";
+import { isGeneral } from "../../../directory/health/subjects.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type { CliContext, JsonValue } from "../../context.ts";

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { NodeHealth, NodeRecord, PartialAnswer, Problem } from "../../../common/wire/api.ts";
-import { isGeneral, nodeOfProblem } from "../../../directory/verdict/subjects.ts";
+import { isGeneral, nodeOfProblem } from "../../../directory/health/subjects.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type { CliContext, JsonValue } from "../../context.ts";

@@ -10,7 +10,7 @@ import {
   OTHER_CLUSTER,
   type ServerAnswer,
   unaskedAddresses,
-} from "../../../directory/verdict/cluster-health.ts";
+} from "../../../directory/health/cluster-health.ts";
 import { isSameCluster } from "../../../common/wire/rpcs/common.ts";
 
 const SERVER_TIMEOUT_MS = 2_000;

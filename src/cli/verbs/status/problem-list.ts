@@ -7,11 +7,11 @@ import {
   type ClusterHealth,
   NO_ANSWER,
   type ServerAnswer,
-} from "../../../directory/verdict/cluster-health.ts";
-import { withFeasibleRemedies } from "../../../directory/verdict/feasible-remedies.ts";
-import { type Finding, inOrder, problemsOf } from "../../../directory/verdict/problems.ts";
-import { causeOf } from "../../../directory/verdict/range-cause.ts";
-import { restoreFindings } from "../../../directory/verdict/restore.ts";
+} from "../../../directory/health/cluster-health.ts";
+import { withFeasibleRemedies } from "../../../directory/health/feasible-remedies.ts";
+import { type Finding, inOrder, problemsOf } from "../../../directory/health/problems.ts";
+import { causeOf } from "../../../directory/health/range-cause.ts";
+import { restoreFindings } from "../../../directory/health/restore.ts";
 import type { Problem } from "../../../common/wire/api.ts";
 import { durationToText } from "../../render/duration.ts";
 import type { Connection } from "../../verb-world.ts";

@@ -5,7 +5,7 @@ import { ROOT_GROUP } from "../../../common/base/brands.ts";
 import { holdText } from "../../../common/base/cluster-version.ts";
 import { printableLine } from "../../../common/base/text/printable.ts";
 import type { Verdict } from "../../../common/base/verdict.ts";
-import { headlineCause } from "../../../directory/verdict/problems.ts";
+import { headlineCause } from "../../../directory/health/problems.ts";
 import type {
   ClusterStatus,
   ExplainRangeAnswer,
@@ -27,9 +27,9 @@ import {
   type GroupHealth,
   groupText,
   type ServerHealth,
-} from "../../../directory/verdict/cluster-health.ts";
-import { feasiblePart } from "../../../directory/verdict/feasible-remedies.ts";
-import { isFounding } from "../../../directory/verdict/no-members.ts";
+} from "../../../directory/health/cluster-health.ts";
+import { feasiblePart } from "../../../directory/health/feasible-remedies.ts";
+import { isFounding } from "../../../directory/health/no-members.ts";
 
 const COLUMNS = 80;
 const GAP = "...";

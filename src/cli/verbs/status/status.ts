@@ -15,7 +15,7 @@ import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../../messages/help.ts";
 import { askServers, withRelayed } from "./ask-servers.ts";
 import { allProblems, askProblems, withVouched } from "./problem-list.ts";
-import { clusterHealth } from "../../../directory/verdict/cluster-health.ts";
+import { clusterHealth } from "../../../directory/health/cluster-health.ts";
 import {
   type ContentsView,
   hasLiveShard,

@@ -1,7 +1,7 @@
 // The state of each server, and its version, uptime and lag from one round of `GetStatus`.
 // The lag is that of `cadastre status`: committed entries that the server has not applied yet.
 import { isQuarantine } from "../../../common/base/verdict.ts";
-import { quarantineIn } from "../../verdict/quarantine.ts";
+import { quarantineIn } from "../../health/quarantine.ts";
 import type { Cluster, Status } from "../records.tsx";
 
 const SERVER_STATES: ReadonlyMap<string, string> = new Map([

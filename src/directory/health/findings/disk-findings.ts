@@ -2,11 +2,11 @@
  * Storage nodes whose disks are low (law 52).
  */
 
-import { list, struct, text } from "../../../../common/base/codec.ts";
-import { type DiskSpace, diskSpaceText, isDiskLow } from "../../../../common/base/room.ts";
-import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { list, struct, text } from "../../../common/base/codec.ts";
+import { type DiskSpace, diskSpaceText, isDiskLow } from "../../../common/base/room.ts";
+import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import type { Finding } from "../problems.ts";
+import { shardQuery, type ShardQuery } from "../../server/calls/shard-queries.ts";
 
 type LowDisk = Pick<Finding, "subject" | "cause">;
 

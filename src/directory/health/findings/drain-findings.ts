@@ -3,22 +3,22 @@
  * them, so no failed move shows that the drain is stuck.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
-import { blockedText } from "../../../balancer/explain/local-data.ts";
-import { noEligibleNodeText } from "../../../balancer/explain/range.ts";
-import type { ClusterView, KeyspaceView, NodeView } from "../../../balancer/view/cluster.ts";
-import type { CopiedKeyspace, CopiedRange, CopiesView } from "../../../balancer/view/copies.ts";
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
+import { blockedText } from "../../balancer/explain/local-data.ts";
+import { noEligibleNodeText } from "../../balancer/explain/range.ts";
+import type { ClusterView, KeyspaceView, NodeView } from "../../balancer/view/cluster.ts";
+import type { CopiedKeyspace, CopiedRange, CopiesView } from "../../balancer/view/copies.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
 import {
   heirsOf,
   lackOfRoomText,
   mayReceive,
   receivers,
-} from "../../../balancer/view/rules/copy-targets.ts";
-import { hasOtherNode, ruleAgainst, some } from "../../../balancer/view/rules/eligibility.ts";
-import { ROOM_REMEDY } from "../../../balancer/view/rules/room.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { divided } from "../../../verdict/range-cause.ts";
+} from "../../balancer/view/rules/copy-targets.ts";
+import { hasOtherNode, ruleAgainst, some } from "../../balancer/view/rules/eligibility.ts";
+import { ROOM_REMEDY } from "../../balancer/view/rules/room.ts";
+import type { Finding } from "../problems.ts";
+import { divided } from "../range-cause.ts";
 
 /** The most pairs of a range and a node that are examined for the drains of one shard. */
 const PAIRS_MAX = 100_000;

@@ -3,11 +3,11 @@
  * maintenance stays idle until an operator undrains it.
  */
 
-import { list, struct, text } from "../../../../common/base/codec.ts";
-import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { list, struct, text } from "../../../common/base/codec.ts";
+import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import { nodeProfile, type RootState } from "../../machine/root/state.ts";
+import type { Finding } from "../problems.ts";
+import { shardQuery, type ShardQuery } from "../../server/calls/shard-queries.ts";
 import type { ShardFindings } from "./shard-findings.ts";
 
 export interface IdleNodes {

@@ -3,16 +3,16 @@
  * keyspace's first shard keeps the reports in memory. Only the list of problems reads them.
  */
 
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
-import { ruleSetId, rulesText } from "../../../../common/base/key-rules.ts";
-import { ok } from "../../../../common/base/result.ts";
-import type { Owner } from "../../../../common/wire/api.ts";
-import { KEY_RULES_REPORT_MS } from "../../../../common/wire/rpcs/cluster/problems.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { findPart } from "../../calls/find-keyspace.ts";
-import { headerOf, type ShardGroup } from "../../groups/cluster-groups.ts";
-import type { Handler } from "../serving.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
+import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
+import { ruleSetId, rulesText } from "../../../common/base/key-rules.ts";
+import { ok } from "../../../common/base/result.ts";
+import type { Owner } from "../../../common/wire/api.ts";
+import { KEY_RULES_REPORT_MS } from "../../../common/wire/rpcs/cluster/problems.ts";
+import type { Finding } from "../problems.ts";
+import { findPart } from "../../server/calls/find-keyspace.ts";
+import { headerOf, type ShardGroup } from "../../server/groups/cluster-groups.ts";
+import type { Handler } from "../../server/features/serving.ts";
 import { askProxy } from "./links.ts";
 
 /** One lost report does not end the problem. */

@@ -5,24 +5,21 @@
  * otherwise the owner. No planner reads any of this.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
-import { failed, ok } from "../../../../common/base/result.ts";
-import { REPORT_EVERY_MS } from "../../../../common/base/usage.ts";
-import type { Identity } from "../../../../common/tls/identity.ts";
-import { LINKS_MAX } from "../../../../common/wire/limits.ts";
-import type * as api from "../../../../common/wire/api.ts";
-import { refusal } from "../../../../common/wire/refusal.ts";
-import {
-  KEY_RULES_REPORT_MS,
-  LINK_REPORT_MS,
-} from "../../../../common/wire/rpcs/cluster/problems.ts";
-import type { LoadWindows } from "../../../balancer/observe/load/windows.ts";
-import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { counted } from "../../../verdict/words/phrases.ts";
-import { findPart } from "../../calls/find-keyspace.ts";
-import { headerOf, type ShardGroup } from "../../groups/cluster-groups.ts";
-import type { Handler } from "../serving.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
+import { failed, ok } from "../../../common/base/result.ts";
+import { REPORT_EVERY_MS } from "../../../common/base/usage.ts";
+import type { Identity } from "../../../common/tls/identity.ts";
+import { LINKS_MAX } from "../../../common/wire/limits.ts";
+import type * as api from "../../../common/wire/api.ts";
+import { refusal } from "../../../common/wire/refusal.ts";
+import { KEY_RULES_REPORT_MS, LINK_REPORT_MS } from "../../../common/wire/rpcs/cluster/problems.ts";
+import type { LoadWindows } from "../../balancer/observe/load/windows.ts";
+import { nodeProfile, type RootState } from "../../machine/root/state.ts";
+import type { Finding } from "../problems.ts";
+import { counted } from "../words/phrases.ts";
+import { findPart } from "../../server/calls/find-keyspace.ts";
+import { headerOf, type ShardGroup } from "../../server/groups/cluster-groups.ts";
+import type { Handler } from "../../server/features/serving.ts";
 import { hasMissedRenewals } from "./node-findings.ts";
 
 /** One lost report does not end a problem. */

@@ -3,16 +3,16 @@
  * grant it again. One that was never granted, or was released, may be meant to have no owner.
  */
 
-import type { Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
-import { commandLine } from "../../../../common/base/text/command-line.ts";
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { keyspaceProfile, nodeProfile } from "../../../machine/root/state.ts";
-import type { Ledger } from "../../../machine/shard/ledger/ledger.ts";
-import { type LedgerCause, recordsIn } from "../../../machine/shard/ledger/records.ts";
-import type { Keyspace } from "../../../machine/shard/state.ts";
-import type { RangeStatus } from "../../../machine/shard/types.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import type { Revision } from "../../../common/base/brands.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
+import { commandLine } from "../../../common/base/text/command-line.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
+import { keyspaceProfile, nodeProfile } from "../../machine/root/state.ts";
+import type { Ledger } from "../../machine/shard/ledger/ledger.ts";
+import { type LedgerCause, recordsIn } from "../../machine/shard/ledger/records.ts";
+import type { Keyspace } from "../../machine/shard/state.ts";
+import type { RangeStatus } from "../../machine/shard/types.ts";
+import type { Finding } from "../problems.ts";
 
 const LOSSES = new Set<LedgerCause | undefined>(["expired", "restarted", "untrusted"]);
 /** A count reads every range, so that of a large keyspace is reused: for 10 s with a million. */

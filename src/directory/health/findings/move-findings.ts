@@ -2,16 +2,16 @@
  * Moves that make no progress, and those that the planner repeats ever more rarely (law 59).
  */
 
-import { faultIn } from "../../../../common/base/text/faults.ts";
-import { secondsText } from "../../../balancer/explain/local-data.ts";
-import type { Setback } from "../../../balancer/observe/setbacks.ts";
-import type { ClusterView } from "../../../balancer/view/cluster.ts";
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
-import { keyspaceProfile, replicaCount } from "../../../machine/root/state.ts";
-import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
-import type { RangeRecord } from "../../../machine/shard/types.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import { faultIn } from "../../../common/base/text/faults.ts";
+import { secondsText } from "../../balancer/explain/local-data.ts";
+import type { Setback } from "../../balancer/observe/setbacks.ts";
+import type { ClusterView } from "../../balancer/view/cluster.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
+import { ruleAgainst } from "../../balancer/view/rules/eligibility.ts";
+import { keyspaceProfile, replicaCount } from "../../machine/root/state.ts";
+import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../machine/shard/moves/records.ts";
+import type { RangeRecord } from "../../machine/shard/types.ts";
+import type { Finding } from "../problems.ts";
 
 /** This is half of the time after which the shard aborts a move without progress. */
 const STUCK_MS = MOVE_LIMITS.stallMs / 2;

@@ -4,16 +4,21 @@
  * which a credential for other keyspaces may read.
  */
 
-import { bool, list, struct, text, uint } from "../../../../common/base/codec.ts";
-import { ok } from "../../../../common/base/result.ts";
-import type { CallContext } from "../../../../common/wire/api-services.ts";
-import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import type { CertificateEnd } from "../../../../common/wire/rpcs/cluster/status.ts";
-import { certificateFinding } from "../../../verdict/forecasts.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { callPeer } from "../../peers/failover.ts";
-import { binaryCodecs, type PeerMethod, peerMethod, PLAIN_QUESTION } from "../../peers/methods.ts";
-import type { Serving } from "../serving.ts";
+import { bool, list, struct, text, uint } from "../../../common/base/codec.ts";
+import { ok } from "../../../common/base/result.ts";
+import type { CallContext } from "../../../common/wire/api-services.ts";
+import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import type { CertificateEnd } from "../../../common/wire/rpcs/cluster/status.ts";
+import { certificateFinding } from "../forecasts.ts";
+import type { Finding } from "../problems.ts";
+import { callPeer } from "../../server/peers/failover.ts";
+import {
+  binaryCodecs,
+  type PeerMethod,
+  peerMethod,
+  PLAIN_QUESTION,
+} from "../../server/peers/methods.ts";
+import type { Serving } from "../../server/features/serving.ts";
 
 interface NodeCertificate extends CertificateEnd {
   readonly nodeId: string;

@@ -3,18 +3,18 @@
  * server that gathers their findings gives every node one state.
  */
 
-import { secondsText } from "../../../balancer/explain/local-data.ts";
-import { nodeTroubles } from "../../../balancer/explain/troubles.ts";
-import type { ClusterView } from "../../../balancer/view/cluster.ts";
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import type { Fault } from "../../../../common/base/text/faults.ts";
-import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
-import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machine/shard/state.ts";
-import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
-import type { NodeHealth } from "../../../../common/wire/api.ts";
-import type { ShardGroup } from "../../groups/cluster-groups.ts";
-import { isOfOtherKeyspaces } from "../../../balancer/observe/misplaced.ts";
-import { OWN_STORE_REMEDY } from "../moves/stores.ts";
+import { secondsText } from "../../balancer/explain/local-data.ts";
+import { nodeTroubles } from "../../balancer/explain/troubles.ts";
+import type { ClusterView } from "../../balancer/view/cluster.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
+import type { Fault } from "../../../common/base/text/faults.ts";
+import { nodeProfile, type RootState } from "../../machine/root/state.ts";
+import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../machine/shard/state.ts";
+import type { Finding, ProblemKind } from "../problems.ts";
+import type { NodeHealth } from "../../../common/wire/api.ts";
+import type { ShardGroup } from "../../server/groups/cluster-groups.ts";
+import { isOfOtherKeyspaces } from "../../balancer/observe/misplaced.ts";
+import { OWN_STORE_REMEDY } from "../../server/features/moves/stores.ts";
 import { standingReports } from "./unreachable.ts";
 
 const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/reference/replication.md';

@@ -3,27 +3,27 @@
  * The time that it takes does not grow with the number of ranges.
  */
 
-import { eligibleNodes } from "../../../balancer/view/rules/eligibility.ts";
-import { workingIds } from "../../../balancer/view/rules/missing-copies.ts";
-import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
-import { copiesView } from "../../../balancer/view/read-copies.ts";
-import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
-import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { nodeProfile } from "../../../machine/root/state.ts";
-import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
-import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";
-import type { Keyspace } from "../../../machine/shard/state.ts";
-import { isRebuilding, missingReports, restoreBlock } from "../../../machine/shard/restore/gate.ts";
-import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
-import { missingCopies } from "../../../machine/shard/moves/copies.ts";
-import type { Finding } from "../../../verdict/problems.ts";
-import { causeOf, divided } from "../../../verdict/range-cause.ts";
-import { explanationOf } from "../ranges/placement.ts";
+import { eligibleNodes } from "../../balancer/view/rules/eligibility.ts";
+import { workingIds } from "../../balancer/view/rules/missing-copies.ts";
+import type { CopiedKeyspace, CopiesView } from "../../balancer/view/copies.ts";
+import { copiesView } from "../../balancer/view/read-copies.ts";
+import type { ClusterView, KeyspaceView } from "../../balancer/view/cluster.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
+import { nodeProfile } from "../../machine/root/state.ts";
+import { wasLeftCleanly } from "../../machine/shard/sessions/closing.ts";
+import { minInSyncOf } from "../../machine/shard/moves/in-sync.ts";
+import type { Keyspace } from "../../machine/shard/state.ts";
+import { isRebuilding, missingReports, restoreBlock } from "../../machine/shard/restore/gate.ts";
+import { knownHolder, type RangeSlot } from "../../machine/shard/types.ts";
+import { missingCopies } from "../../machine/shard/moves/copies.ts";
+import type { Finding } from "../problems.ts";
+import { causeOf, divided } from "../range-cause.ts";
+import { explanationOf } from "../../server/features/ranges/placement.ts";
 import { blockedDrains } from "./drain-findings.ts";
 import { manualFindings } from "./manual-findings.ts";
 import { stuckMoves } from "./move-findings.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
-import { findingText } from "../../../balancer/explain/balancing.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
+import { findingText } from "../../balancer/explain/balancing.ts";
 
 const LISTED = new Set(["appendOnly", "noSplitKey", "slowToLoad"]);
 

@@ -3,18 +3,18 @@
  * the reports of nodes and clients.
  */
 
-import { secondsText } from "../../../balancer/explain/local-data.ts";
-import { clusterView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { type Codec, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
-import { type Finding, inOrder } from "../../../verdict/problems.ts";
-import { restoreFindings } from "../../../verdict/restore.ts";
-import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import { generationUsedText } from "../backups/phrases.ts";
-import { RESTORE_WAITS } from "../backups/waits.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
-import { strayFindings } from "../lineage/strays.ts";
-import { witnessFindings } from "../lineage/witnesses.ts";
-import { loadsOf } from "../load/shard-loads.ts";
+import { secondsText } from "../../balancer/explain/local-data.ts";
+import { clusterView, type ViewSource } from "../../balancer/view/read-cluster.ts";
+import { type Codec, list, optional, struct, text, uint } from "../../../common/base/codec.ts";
+import { type Finding, inOrder } from "../problems.ts";
+import { restoreFindings } from "../restore.ts";
+import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import { generationUsedText } from "../../server/features/backups/phrases.ts";
+import { RESTORE_WAITS } from "../../server/features/backups/waits.ts";
+import { shardQuery, type ShardQuery } from "../../server/calls/shard-queries.ts";
+import { strayFindings } from "../../server/features/lineage/strays.ts";
+import { witnessFindings } from "../../server/features/lineage/witnesses.ts";
+import { loadsOf } from "../../server/features/load/shard-loads.ts";
 import { keyRuleFindings } from "./key-rules.ts";
 import { linkFindings } from "./links.ts";
 import {
@@ -25,10 +25,10 @@ import {
   type Presence,
 } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
-import { named, releaseText, suspicionText } from "../../../balancer/explain/crashes.ts";
-import { BLAME_TUNING, crashesText } from "../../../balancer/observe/blame/suspects.ts";
-import type { ClusterView } from "../../../balancer/view/cluster.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
+import { named, releaseText, suspicionText } from "../../balancer/explain/crashes.ts";
+import { BLAME_TUNING, crashesText } from "../../balancer/observe/blame/suspects.ts";
+import type { ClusterView } from "../../balancer/view/cluster.ts";
 
 export interface ShardFindings {
   readonly findings: readonly Finding[];

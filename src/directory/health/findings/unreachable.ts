@@ -4,11 +4,11 @@
  * They name no sender, so the library makes them only where links.ts is not served.
  */
 
-import type { Revision } from "../../../../common/base/brands.ts";
-import { ok } from "../../../../common/base/result.ts";
-import type * as api from "../../../../common/wire/api.ts";
-import { headerOf, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
-import type { Handler } from "../serving.ts";
+import type { Revision } from "../../../common/base/brands.ts";
+import { ok } from "../../../common/base/result.ts";
+import type * as api from "../../../common/wire/api.ts";
+import { headerOf, type ShardGroup, shardOf } from "../../server/groups/cluster-groups.ts";
+import type { Handler } from "../../server/features/serving.ts";
 
 /** Clients repeat a report about every 10 s, so one lost report does not end the problem. */
 const REPORT_LIFE_MS = 25_000;

@@ -3,33 +3,33 @@
  * findings. It needs no quorum: whatever does not answer in time is listed as a problem.
  */
 
-import { type GroupId, ROOT_GROUP } from "../../../../common/base/brands.ts";
-import { failed, ok, type Result } from "../../../../common/base/result.ts";
-import { verdictOf } from "../../../../common/base/verdict.ts";
-import { NODES_MAX, REGISTRY_BYTES_MAX } from "../../../machine/root/nodes.ts";
-import { nodeProfile, replicaCount, type RootState } from "../../../machine/root/state.ts";
+import { type GroupId, ROOT_GROUP } from "../../../common/base/brands.ts";
+import { failed, ok, type Result } from "../../../common/base/result.ts";
+import { verdictOf } from "../../../common/base/verdict.ts";
+import { NODES_MAX, REGISTRY_BYTES_MAX } from "../../machine/root/nodes.ts";
+import { nodeProfile, replicaCount, type RootState } from "../../machine/root/state.ts";
+import { type ClusterHealth, clusterHealth, type ServerAnswer } from "../cluster-health.ts";
+import { withFeasibleRemedies } from "../feasible-remedies.ts";
+import { type Finding, inOrder, problemsOf } from "../problems.ts";
+import { worstDelayMs } from "../slowness.ts";
+import type * as api from "../../../common/wire/api.ts";
+import type { CallContext } from "../../../common/wire/api-services.ts";
+import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import { queryShard, type ShardQuery } from "../../server/calls/shard-queries.ts";
+import { countdown } from "../../server/peers/countdown.ts";
+import { callPeer } from "../../server/peers/failover.ts";
+import type { Answered } from "../../server/peers/methods.ts";
+import { measuredStatus, PEER_STATUS } from "../../server/features/cluster/status.ts";
+import { isServed, headerOf } from "../../server/groups/cluster-groups.ts";
+import { SLICE_COST } from "../../server/groups/read-slices.ts";
+import { LOW_HEADROOM } from "./headroom/shortages.ts";
+import { lowMinimumFindings } from "../../server/features/keyspaces/pending-minimum.ts";
 import {
-  type ClusterHealth,
-  clusterHealth,
-  type ServerAnswer,
-} from "../../../verdict/cluster-health.ts";
-import { withFeasibleRemedies } from "../../../verdict/feasible-remedies.ts";
-import { type Finding, inOrder, problemsOf } from "../../../verdict/problems.ts";
-import { worstDelayMs } from "../../../verdict/slowness.ts";
-import type * as api from "../../../../common/wire/api.ts";
-import type { CallContext } from "../../../../common/wire/api-services.ts";
-import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import { queryShard, type ShardQuery } from "../../calls/shard-queries.ts";
-import { countdown } from "../../peers/countdown.ts";
-import { callPeer } from "../../peers/failover.ts";
-import type { Answered } from "../../peers/methods.ts";
-import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
-import { isServed, headerOf } from "../../groups/cluster-groups.ts";
-import { SLICE_COST } from "../../groups/read-slices.ts";
-import { LOW_HEADROOM } from "../headroom/shortages.ts";
-import { lowMinimumFindings } from "../keyspaces/pending-minimum.ts";
-import { flushFindings, KEPT_RANGES, type NodeFlush } from "../nodes/failed-flushes.ts";
-import type { Handler, Serving } from "../serving.ts";
+  flushFindings,
+  KEPT_RANGES,
+  type NodeFlush,
+} from "../../server/features/nodes/failed-flushes.ts";
+import type { Handler, Serving } from "../../server/features/serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
 import { hasDrainedNode, IDLE_NODES, idleFindings, type IdleNodes } from "./idle-nodes.ts";
 import { nodeCertificateFindings } from "./node-certificates.ts";

@@ -4,17 +4,22 @@
  * a server never counts its own pause against its disk or a peer.
  */
 
-import { ROOT_GROUP, type ServerId } from "../../../../common/base/brands.ts";
-import { brandedUint, list, optional, struct, uint } from "../../../../common/base/codec.ts";
-import { ok } from "../../../../common/base/result.ts";
-import type { LogStore, Transport } from "../../../replica/ports.ts";
-import { HUNG_MS, medianOf, QUIET_MS, SLOW_MS } from "../../../verdict/slowness.ts";
-import type { LinkVitals, ServerVitals } from "../../../../common/wire/rpcs/cluster/status.ts";
-import { type Duty, everyServer } from "../../groups/duty-runner.ts";
-import { callPeer, type PeerPorts } from "../../peers/failover.ts";
-import { binaryCodecs, type PeerMethod, peerMethod, PLAIN_QUESTION } from "../../peers/methods.ts";
-import type { PaceGauge } from "../../peers/pace/pace-gauge.ts";
-import { PACE_REPORT, type PaceReport } from "../../peers/pace/peer-reports.ts";
+import { ROOT_GROUP, type ServerId } from "../../../common/base/brands.ts";
+import { brandedUint, list, optional, struct, uint } from "../../../common/base/codec.ts";
+import { ok } from "../../../common/base/result.ts";
+import type { LogStore, Transport } from "../../replica/ports.ts";
+import { HUNG_MS, medianOf, QUIET_MS, SLOW_MS } from "../slowness.ts";
+import type { LinkVitals, ServerVitals } from "../../../common/wire/rpcs/cluster/status.ts";
+import { type Duty, everyServer } from "../../server/groups/duty-runner.ts";
+import { callPeer, type PeerPorts } from "../../server/peers/failover.ts";
+import {
+  binaryCodecs,
+  type PeerMethod,
+  peerMethod,
+  PLAIN_QUESTION,
+} from "../../server/peers/methods.ts";
+import type { PaceGauge } from "../../server/peers/pace/pace-gauge.ts";
+import { PACE_REPORT, type PaceReport } from "../../server/peers/pace/peer-reports.ts";
 
 /** A figure is the median of this many samples, which are at least a second apart. */
 const SAMPLES = 5;

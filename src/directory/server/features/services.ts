@@ -34,9 +34,9 @@ import * as load from "./load/load.ts";
 import * as readiness from "./nodes/readiness.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
 import * as registration from "./nodes/registration.ts";
-import { reportKeyRules } from "./problems/key-rules.ts";
-import { reportLinks } from "./problems/links.ts";
-import { reportUnreachable } from "./problems/unreachable.ts";
+import { reportKeyRules } from "../../health/findings/key-rules.ts";
+import { reportLinks } from "../../health/findings/links.ts";
+import { reportUnreachable } from "../../health/findings/unreachable.ts";
 import * as bounds from "./ranges/bounds.ts";
 import { grantEach } from "./ranges/grant-each.ts";
 import * as grants from "./ranges/grants.ts";
@@ -51,7 +51,7 @@ import { previewLoss } from "./moves/losses.ts";
 import { logStorePosition } from "./moves/store-positions.ts";
 import { acceptStore } from "./moves/stores.ts";
 import { listEvents } from "./history/recent.ts";
-import { getVerdict } from "./problems/verdict.ts";
+import { getVerdict } from "../../health/findings/verdict.ts";
 
 export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...backups,

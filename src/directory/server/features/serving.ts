@@ -14,7 +14,7 @@ import type { CallHost } from "../calls/call-host.ts";
 import type { BackupDuties } from "./backups/duties.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
-import type { Vitals } from "./problems/vitals.ts";
+import type { Vitals } from "../../health/findings/vitals.ts";
 import type { RouteMemo } from "../calls/records.ts";
 import type { Watches } from "./watch/watches.ts";
 

@@ -15,7 +15,7 @@ import type {
 } from "../../admin/port.ts";
 import type { GroupSnapshots } from "../../replica/snapshots/group-snapshots.ts";
 import type { Clock } from "../../replica/ports.ts";
-import { commonDelayMs, hungDiskText } from "../../verdict/slowness.ts";
+import { commonDelayMs, hungDiskText } from "../../health/slowness.ts";
 import type { Abstention, ClusterStatus } from "../../../common/wire/api.ts";
 import type { ApiServices } from "../../../common/wire/api-services.ts";
 import type { Slowness } from "../peers/pace/pace-gauge.ts";

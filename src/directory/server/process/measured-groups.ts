@@ -12,7 +12,7 @@ import { votersOf } from "../../raft/configuration.ts";
 import { ticksPerSleep } from "../../raft/idle.ts";
 import { serversOf } from "../../replica/host.ts";
 import { accessesOf } from "../features/cluster/operated-group.ts";
-import { Vitals } from "../features/problems/vitals.ts";
+import { Vitals } from "../../health/findings/vitals.ts";
 import type { ClusterGroups } from "../groups/cluster-groups.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
 import { type LedShard, OwnDelay } from "../peers/pace/own-delay.ts";

@@ -17,7 +17,7 @@ import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
 import { RecoveryFence } from "../features/backups/recovery-fence.ts";
 import { PEER_STATUS } from "../features/cluster/status.ts";
-import type { Vitals } from "../features/problems/vitals.ts";
+import type { Vitals } from "../../health/findings/vitals.ts";
 import { startWatches } from "../features/watch/watches.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";

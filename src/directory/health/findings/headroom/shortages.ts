@@ -8,9 +8,9 @@ import { headroomFor, shareUsed } from "../../../../common/base/headroom.ts";
 import type { StopObstacle } from "../../../../common/wire/api.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
-import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
-import { loadsOf } from "../load/shard-loads.ts";
+import { shardQuery, type ShardQuery } from "../../../server/calls/shard-queries.ts";
+import type { ClusterGroups, ShardGroup } from "../../../server/groups/cluster-groups.ts";
+import { loadsOf } from "../../../server/features/load/shard-loads.ts";
 import { type Burden, dataBurdens, loadBurdens } from "./burdens.ts";
 
 /** `reason` is the resource, and `keyspace` is the first of the pool. */

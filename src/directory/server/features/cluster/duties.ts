@@ -6,7 +6,7 @@ import type { ServerId } from "../../../../common/base/brands.ts";
 import { SERVED_VERSION, FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
 import { raiseTo } from "../../../machine/root/servers.ts";
 import type { ClusterRecord } from "../../../machine/root/types.ts";
-import { differenceWords } from "../../../verdict/server-list.ts";
+import { differenceWords } from "../../../health/server-list.ts";
 import { askVersion } from "../../calls/versions.ts";
 import type { ClusterServers } from "../../groups/cluster-servers.ts";
 import {

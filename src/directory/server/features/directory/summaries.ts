@@ -10,7 +10,7 @@ import type { RangeSlot } from "../../../machine/shard/types.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import { presentKeyspace, readableKeyspace, readAnswer } from "../../calls/reading.ts";
-import { refusalTest } from "../problems/range-findings.ts";
+import { refusalTest } from "../../../health/findings/range-findings.ts";
 import type { Handler } from "../serving.ts";
 import { summarizeAcross } from "./spanning-reads.ts";
 import { heldSpan, refuseForeign } from "./held-span.ts";

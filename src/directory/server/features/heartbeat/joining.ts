@@ -19,7 +19,7 @@ import { bool, text } from "../../../../common/base/codec.ts";
 import { nodeView } from "../../../balancer/view/read-node.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
-import { hasMissedRenewals } from "../problems/node-findings.ts";
+import { hasMissedRenewals } from "../../../health/findings/node-findings.ts";
 
 const IS_RENEWING = shardQuery("IsRenewing", text, bool, (source, nodeId) => {
   const record = source.root.nodes.get(nodeId);

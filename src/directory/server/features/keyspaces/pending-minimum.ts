@@ -7,7 +7,7 @@ import { struct, uint } from "../../../../common/base/codec.ts";
 import { defaultMinInSync } from "../../../../common/base/keyspace-settings.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import type { Finding } from "../../../health/problems.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import {

@@ -13,7 +13,7 @@ import type { SpanClaim } from "../../../machine/shard/restore/holders.ts";
 import { laterKeyspaceWitnesses } from "../../../machine/shard/restore/other-keyspaces.ts";
 import { showsDeletion, witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import type { Finding } from "../../../health/problems.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { requireVersion } from "../../calls/versions.ts";
 import type { Serving } from "../serving.ts";

@@ -12,7 +12,7 @@ import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { gateOf } from "../../../machine/shard/restore/gate.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import type { Finding } from "../../../health/problems.ts";
 import { headerOf, type ShardGroup } from "../../groups/cluster-groups.ts";
 import { callPeer } from "../../peers/failover.ts";
 import { type Answered, binaryCodecs, type PeerMethod, peerMethod } from "../../peers/methods.ts";

@@ -22,7 +22,7 @@ import {
   witnessesOf,
 } from "../../../machine/shard/restore/witnesses.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import type { Finding } from "../../../health/problems.ts";
 import { queryShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";

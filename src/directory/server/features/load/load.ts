@@ -37,7 +37,7 @@ import { refusal } from "../../../../common/wire/refusal.ts";
 import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords, SLICE_COST } from "../../groups/read-slices.ts";
-import { dataBurdens } from "../headroom/burdens.ts";
+import { dataBurdens } from "../../../health/findings/headroom/burdens.ts";
 import type { Report } from "../../../balancer/observe/load/report.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { sumByKey, sumByRange } from "./replica-ranges.ts";

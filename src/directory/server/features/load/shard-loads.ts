@@ -11,7 +11,7 @@ import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { BusyNode, ReportLoadRequest } from "../../../../common/wire/api.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
-import { dataBurdens } from "../headroom/burdens.ts";
+import { dataBurdens } from "../../../health/findings/headroom/burdens.ts";
 import { ReplicaRanges } from "./replica-ranges.ts";
 
 interface ShardLoads {

@@ -22,7 +22,7 @@ import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Answered } from "../../peers/methods.ts";
-import { type Shortage, STOP_WARNINGS } from "../headroom/shortages.ts";
+import { type Shortage, STOP_WARNINGS } from "../../../health/findings/headroom/shortages.ts";
 import { noSuchNode } from "../nodes/lifecycle.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { readShard } from "./reading.ts";

@@ -12,7 +12,7 @@ import type { FailedFlush } from "../../../../common/wire/rpcs/readiness.ts";
 import { secondsText } from "../../../balancer/explain/local-data.ts";
 import { forTerminals } from "../../../balancer/observe/readiness/source.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import type { Finding } from "../../../verdict/problems.ts";
+import type { Finding } from "../../../health/problems.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { preferLeader, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
