@@ -31,7 +31,7 @@ const COMMANDS = {
   fix,
   bench: onServers("bench"),
   chaos: onServers("chaos"),
-  disks: onSource("disk"),
+  disks: onSource("chaos/disk"),
   sim: onSource("sim"),
   mutants: onSource("sim/mutants"),
   explore: onSource("sim/explore"),

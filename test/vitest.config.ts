@@ -44,7 +44,9 @@ const ALONE = {
 
 const KINDS = { cores: UNIT, unit: UNIT, processes: WAITING, busy: ALONE };
 
-const files = testFiles().filter((file) => hasSamples || !file.startsWith("test/samples/"));
+const files = testFiles().filter(
+  (file) => hasSamples || !file.startsWith("test/cli/importers/samples/"),
+);
 const projects = Object.entries(tiersOf(files, readTimes(ROOT))).flatMap(([tier, ofTier]) =>
   Object.entries(KINDS).map(([kind, options]) => ({
     ...options,

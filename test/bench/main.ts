@@ -9,7 +9,7 @@ import path from "node:path";
 import { z } from "zod";
 import { type Build, buildAt, isRelease, releasedBuild } from "../kit/processes/builds.ts";
 import { endOnSignals, progressLines } from "../kit/processes/lifetime.ts";
-import { there } from "../there.ts";
+import { there } from "../kit/there.ts";
 import type { Scenario } from "./bench.ts";
 import { Cleanups } from "../kit/processes/cleanups.ts";
 import { etcdVersion } from "./clusters/etcd-cluster.ts";

@@ -7,7 +7,7 @@ import { digestOf } from "../../src/library/request/operation.ts";
 import type { Epoch } from "../../src/common/base/brands.ts";
 import { type FencedContext, postgresFence } from "../../src/library/postgres/index.ts";
 import { releasedBuild } from "../kit/processes/builds.ts";
-import { startPostgres } from "../postgres/server.ts";
+import { startPostgres } from "../library/postgres/server.ts";
 import { median } from "./statistics.ts";
 
 const [ROUNDS, TRANSACTIONS, RANGES] = [15, 500, 64];

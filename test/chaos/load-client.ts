@@ -17,8 +17,8 @@ import type {
   ReadOptions,
   Refusal,
 } from "../../src/common/wire/api.ts";
-import { askGrant } from "../history/ask-grant.ts";
-import type { Operation } from "../history/judge.ts";
+import { askGrant } from "./history/ask-grant.ts";
+import type { Operation } from "./history/judge.ts";
 import { realClient } from "../kit/processes/clients.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";

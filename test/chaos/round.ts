@@ -11,7 +11,7 @@ import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { realClient } from "../kit/processes/clients.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import { watchScopes } from "../sim/actors/watcher.ts";
-import type { Operation } from "../history/judge.ts";
+import type { Operation } from "./history/judge.ts";
 import type { Calls, OutcomeCounts } from "./calls.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import type { Disturbance, Field } from "./faults/disturbance.ts";

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { commandLine } from "../../src/common/base/text/command-line.ts";
 import { problemsOf } from "../../src/directory/health/problems.ts";
-import { there } from "../there.ts";
+import { there } from "../kit/there.ts";
 import { readSources } from "../tidy/source.ts";
 import { Operator } from "./placement/operator.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { SUPPORTED_VERSION } from "../../src/common/base/cluster-version.ts";
 import * as today from "../../src/directory/server/process/server-core.ts";
-import { LEASE_MS, Rig, startsOf } from "../heartbeat/rig.ts";
+import { LEASE_MS, Rig, startsOf } from "../directory/server/heartbeat/rig.ts";
 import { moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 
 const build = await releasedBuild("0.5.0");

@@ -14,16 +14,16 @@ import type { EntryMeta, GroupMachine } from "../../src/directory/machine/group.
 import * as root from "../../src/directory/machine/root/machine.ts";
 import * as shard from "../../src/directory/machine/shard/machine.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
-import { backupOf, nextOf } from "../backup/support.ts";
+import { backupOf, nextOf } from "../directory/backup/support.ts";
 import { ROOT, SHARD, VirtualCluster } from "../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { randomCommand } from "../machine/root/random-commands.ts";
-import { GROUP } from "../machine/shard/harness.ts";
-import { MoveHarness } from "../machine/shard/moves/harness.ts";
-import { randomStep } from "../machine/shard/moves/random-steps.ts";
-import { RandomRun } from "../machine/shard/random/random-run.ts";
-import { holding } from "../server/held-cluster.ts";
-import { there } from "../there.ts";
+import { randomCommand } from "../directory/machine/root/random-commands.ts";
+import { GROUP } from "../directory/machine/shard/harness.ts";
+import { MoveHarness } from "../directory/machine/shard/moves/harness.ts";
+import { randomStep } from "../directory/machine/shard/moves/random-steps.ts";
+import { RandomRun } from "../directory/machine/shard/random/random-run.ts";
+import { holding } from "../directory/server/held-cluster.ts";
+import { there } from "../kit/there.ts";
 import {
   LAST_OF_OLDER_VERSION,
   CLUSTER_VERSIONS,

@@ -8,7 +8,7 @@ import type { ServerId } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import * as today from "../../src/directory/server/process/server-core.ts";
-import { backupOf, imageIn } from "../backup/support.ts";
+import { backupOf, imageIn } from "../directory/backup/support.ts";
 import {
   LAST_RELEASE,
   CLUSTER_VERSIONS,

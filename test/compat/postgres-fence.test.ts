@@ -19,8 +19,8 @@ import {
   server,
   untilBackends,
 } from "../integration/postgres/database.ts";
-import { startPostgres } from "../postgres/server.ts";
-import { processWarnings } from "../warnings.ts";
+import { startPostgres } from "../library/postgres/server.ts";
+import { processWarnings } from "../kit/warnings.ts";
 import {
   testRefusals,
   testRoundTrips,

@@ -18,7 +18,7 @@ import {
   testRoutes,
 } from "../integration/postgres/operation-cases.ts";
 import { moduleOf, releasedBuild } from "../kit/processes/builds.ts";
-import { processWarnings } from "../warnings.ts";
+import { processWarnings } from "../kit/warnings.ts";
 
 const v4 = moduleOf<typeof today>(await releasedBuild("0.4.0"), "postgres/index.js");
 const v5 = moduleOf<typeof today>(await releasedBuild("0.5.0"), "postgres/index.js");

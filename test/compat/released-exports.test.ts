@@ -8,7 +8,7 @@ import {
   releasedBuild,
   TODAY,
 } from "../kit/processes/builds.ts";
-import { there } from "../there.ts";
+import { there } from "../kit/there.ts";
 import {
   compile,
   type Declarations,

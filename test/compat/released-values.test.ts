@@ -4,7 +4,7 @@
 import path from "node:path";
 import { expect, test } from "vitest";
 import { LAST_RELEASE, moduleOf, releasedBuild, TODAY } from "../kit/processes/builds.ts";
-import { there } from "../there.ts";
+import { there } from "../kit/there.ts";
 import {
   compile,
   type Declarations,

@@ -1,4 +1,4 @@
-import { defined } from "../src/common/base/assert.ts";
+import { defined } from "../../src/common/base/assert.ts";
 
 /** The value, which the test has arranged to exist. */
 export function there<T>(value: T | undefined): T {

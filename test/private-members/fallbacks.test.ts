@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { AcceptLanes } from "../../src/directory/net/connect/accept-lanes.ts";
 import { shareFraming } from "../../src/directory/server/transport/grpc/http2-internals.ts";
 import { BodyReader } from "../../src/library/http/streams/body-reader.ts";
-import { there } from "../there.ts";
+import { there } from "../kit/there.ts";
 import { hidden } from "./support.ts";
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -13,8 +13,8 @@ import * as grpc from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { isGenerated } from "../tidy/checks.ts";
 import { filesUnder } from "../tidy/source.ts";
-import { there } from "../there.ts";
-import { Pki } from "../tls/pki.ts";
+import { there } from "../kit/there.ts";
+import { Pki } from "../common/tls/pki.ts";
 import { type Address, bodyOf, echo, ECHO_PATH, echoServer, hidden, open } from "./support.ts";
 
 type Method = (...args: unknown[]) => unknown;

@@ -16,7 +16,7 @@ import {
   recordingEvents,
   REFUSE_FORWARD,
   transportConformance,
-} from "../conformance/transport.ts";
+} from "../kit/conformance/transport.ts";
 import { heartbeat, id } from "../integration/net/support.ts";
 import { finish, keepRunning } from "../kit/virtual/time.ts";
 

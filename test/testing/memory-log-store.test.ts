@@ -7,8 +7,8 @@ import {
   replicaOf,
   stepOf,
   StoreModel,
-} from "../conformance/log-steps.ts";
-import { describeLogStore } from "../conformance/log-store.ts";
+} from "../kit/conformance/log-steps.ts";
+import { describeLogStore } from "../kit/conformance/log-store.ts";
 
 describeLogStore("the memory store", async (replicas) => {
   let store = new MemoryLogStore({ replicas });

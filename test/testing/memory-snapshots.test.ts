@@ -6,8 +6,12 @@ import {
   MemorySnapshotNetwork,
   MemorySnapshotStore,
 } from "../../src/testing/memory/memory-snapshots.ts";
-import { nameAt, publishBytes, snapshotSourceConformance } from "../conformance/snapshot-source.ts";
-import { snapshotStoreConformance } from "../conformance/snapshot-store.ts";
+import {
+  nameAt,
+  publishBytes,
+  snapshotSourceConformance,
+} from "../kit/conformance/snapshot-source.ts";
+import { snapshotStoreConformance } from "../kit/conformance/snapshot-store.ts";
 import { realTimers } from "../integration/net/support.ts";
 import { nextTurn } from "../kit/virtual/time.ts";
 

@@ -6,7 +6,7 @@ import {
   recordingEvents,
   REFUSE_FORWARD,
   transportConformance,
-} from "../conformance/transport.ts";
+} from "../kit/conformance/transport.ts";
 import { heartbeat, id, NOT_LEADER, realTimers, until } from "../integration/net/support.ts";
 
 transportConformance(async () => {

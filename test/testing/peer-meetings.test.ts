@@ -11,7 +11,7 @@ import type { Envelope, Message } from "../../src/directory/raft/messages.ts";
 import { FaultyNetwork, PERFECT_LINKS } from "../kit/faults/faulty-network.ts";
 import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { REFUSE_FORWARD } from "../conformance/transport.ts";
+import { REFUSE_FORWARD } from "../kit/conformance/transport.ts";
 import { envelope } from "../integration/net/support.ts";
 
 const [ONE, TWO] = [1 as ServerId, 2 as ServerId];

@@ -12,9 +12,9 @@ import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { VirtualFiles } from "../kit/virtual/virtual-files.ts";
 import { type DiskQuality, VirtualDisk } from "../kit/virtual/virtual-disk.ts";
-import { describeLogStore } from "../conformance/log-store.ts";
+import { describeLogStore } from "../kit/conformance/log-store.ts";
 import { finish, keepRunning } from "../kit/virtual/time.ts";
-import { EXPECTED, IDENTITY } from "../storage/level-harness.ts";
+import { EXPECTED, IDENTITY } from "../directory/storage/level-harness.ts";
 
 const QUICK: DiskQuality = { syncMsMax: 1, segmentBatchesMax: 3, flushMsMax: 5 };
 

@@ -6,7 +6,7 @@ import type { FileStore } from "../../src/common/disk/files.ts";
 import { ProcessClock } from "../kit/virtual/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { VirtualFiles } from "../kit/virtual/virtual-files.ts";
-import { describeFileStore } from "../conformance/file-store.ts";
+import { describeFileStore } from "../kit/conformance/file-store.ts";
 import { finish } from "../kit/virtual/time.ts";
 
 function newFiles(seed: number): {

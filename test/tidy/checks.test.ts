@@ -166,7 +166,7 @@ describe("tests run as written and never wait", () => {
     "setTimeout(f, 5);",
     'import { setTimeout as wait } from "node:timers/promises";',
   ])("found: %s", (text) => {
-    expect(found(checkTests, "test/raft/a.test.ts", text)).toBeGreaterThan(0);
+    expect(found(checkTests, "test/directory/raft/a.test.ts", text)).toBeGreaterThan(0);
   });
 
   test("an integration test may wait for a condition, but is not skipped either", () => {

@@ -21,9 +21,9 @@ import {
   commentsOnly,
   isGenerated,
   type Exemption,
-} from "./tidy/checks.ts";
-import { checkArrows, checkLayers, parseLayerTable } from "./tidy/layers.ts";
-import { filesUnder, readSources } from "./tidy/source.ts";
+} from "./checks.ts";
+import { checkArrows, checkLayers, parseLayerTable } from "./layers.ts";
+import { filesUnder, readSources } from "./source.ts";
 
 /** `.oxlintrc.json` needs the same exemption from `max-lines`. */
 const LONGER_FILES: Record<string, Exemption> = {};
@@ -63,7 +63,7 @@ const OTHER_TEXTS = [
   "proto",
 ];
 
-const root = fileURLToPath(new URL("..", import.meta.url));
+const root = fileURLToPath(new URL("../..", import.meta.url));
 const isCode = (file: string): boolean => /\.(tsx?|mjs|cjs)$/.test(file) && !isGenerated(file);
 const isTypeScript = (file: string): boolean => file.endsWith(".ts") && !isGenerated(file);
 const isFixture = (file: string): boolean => file.startsWith("test/fixtures/");
@@ -136,7 +136,7 @@ test("raft's invariants and its SPEC number the same things", () => {
       name: file,
       prefixes: ["R"],
       spec: read(file),
-      invariants: read("test/invariants/raft.ts"),
+      invariants: read("test/sim/invariants/raft.ts"),
     }),
   ).toEqual([]);
 });
@@ -144,7 +144,7 @@ test("raft's invariants and its SPEC number the same things", () => {
 test("the machines' invariants and their SPEC number the same things", () => {
   const file = "src/directory/machine/SPEC.md";
   if (!existsSync(path.join(root, "src/directory/machine"))) return;
-  const invariants = tests.filter((one) => /^test\/invariants\/(root|shard)/.test(one.path));
+  const invariants = tests.filter((one) => /^test\/sim\/invariants\/(root|shard)/.test(one.path));
   expect(
     checkSpecNumbers({
       name: file,
@@ -169,6 +169,14 @@ test("no file names the place where it was written", () => {
     ...checkLockfile(read("package-lock.json")),
   ];
   expect(findings).toEqual([]);
+});
+
+test("the tests mirror the source, beside the kinds that span it", () => {
+  const foldersOf = (top: string): string[] =>
+    filesUnder(root, top).flatMap((file) => /^[^/]+.([^/]+)[/]/.exec(file)?.[1] ?? []);
+  const spanning = "bench chaos compat deploy docs fixtures integration kit private-members sim";
+  const expected = [...foldersOf("src"), ...spanning.split(" "), "tidy", "tiers"];
+  expect(new Set(foldersOf("test"))).toEqual(new Set(expected));
 });
 
 test("no folder holds more than 20 files", () => {

@@ -24,7 +24,7 @@ test.each([
   ["a folder above the source", "src/directory", true],
   ["its own folder", "test/integration/backup", true],
   ["a script beside it", "test/integration/backup/new.mjs", true],
-  ["a helper that it imports", "test/there.ts", true],
+  ["a helper that it imports", "test/kit/there.ts", true],
   ["other source", "src/directory/console", false],
   ["a folder whose name begins alike", "src/directory/backups", false],
   ["a test beside it", "test/integration/backup/placed.test.ts", false],
@@ -71,7 +71,7 @@ test("no argument selects everything, and a path counts from where npm was start
 test.each([
   [["--list", DRILL], 0, /^ +\d+ \S+drill.test.ts\nverify: selected 1 of \d+ slow test files\n$/],
   [["src/nowhere"], 2, /^verify: "src\/nowhere" is no path in this checkout; .*\n$/],
-  [["test/raft"], 2, /^verify: "test\/raft" has no slow tests; .*\n$/],
+  [["test/directory/raft"], 2, /^verify: "test\/directory\/raft" has no slow tests; .*\n$/],
   [["--since", "no-commit"], 2, /^verify: git cannot compare with "no-commit"; .*\n$/],
 ])("%j runs nothing, and exits with %i", (args, status, said) => {
   const ended = verify(...args);

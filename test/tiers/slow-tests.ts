@@ -19,20 +19,20 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `src/directory/raft src/directory/replica src/directory/machine src/directory/server
       src/directory/balancer src/directory/fanout src/directory/storage src/library/client
       src/library/fence src/library/node src/library/replication src/library/work src/testing
-      test/sim test/invariants src/library/join src/library/request`,
+      test/sim test/sim/invariants src/library/join src/library/request`,
     tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
       sim/gray/overload/mutants sim/heartbeats/mutants sim/data/tools/mutants
-      sim/data/fleet/mutants sim/planner/seeds week`,
+      sim/data/fleet/mutants sim/planner/seeds sim/week`,
     hasSeeds: true,
   },
   {
-    sources: "src/directory/raft test/sim test/invariants",
+    sources: "src/directory/raft test/sim test/sim/invariants",
     tests: `sim/determinism sim/main sim/runner sim/explore sim/mutants/verdicts sim/data/mixed
       sim/properties/healing docs/commands/simulations`,
   },
   {
     sources: `src/directory/raft src/directory/replica src/directory/net src/directory/server
-      src/common/channel src/library/client src/library/fence test/chaos test/history`,
+      src/common/channel src/library/client src/library/fence test/chaos test/chaos/history`,
     tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
       integration/chaos/turnover integration/chaos/partial-partition
       integration/members/operators-path integration/members/placed-shards
@@ -41,15 +41,15 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: `src/directory/machine src/directory/server/features/lineage src/library/fence
-      src/library/replication test/lineage`,
-    tests: "lineage/three-copies lineage/histories/many",
+      src/library/replication test/directory/server/lineage`,
+    tests: "directory/server/lineage/three-copies directory/server/lineage/histories/many",
   },
   {
-    sources: "src/directory/storage src/common/disk test/disk",
+    sources: "src/directory/storage src/common/disk test/chaos/disk",
     tests: "integration/storage/disk-use integration/storage/real-disks integration/soak/long-log",
   },
   {
-    sources: "src/library/level src/library/fence/stores src/common/disk test/disk",
+    sources: "src/library/level src/library/fence/stores src/common/disk test/chaos/disk",
     tests: "integration/storage/node-power-cuts",
   },
   {
@@ -105,7 +105,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   { sources: "src/cli/process src/directory/server/process", tests: "integration/cli/terminal" },
   {
-    sources: "src/library/postgres test/postgres docs",
+    sources: "src/library/postgres test/library/postgres docs",
     tests: `integration/postgres/builders integration/postgres/documented
       integration/postgres/fronts integration/postgres/owners`,
   },
@@ -134,7 +134,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "docs/build docs/examples proto src/directory/server/features/heartbeat",
-    tests: "integration/foreign/python-node integration/foreign/go-node heartbeat/large-node",
+    tests:
+      "integration/foreign/python-node integration/foreign/go-node directory/server/heartbeat/large-node",
   },
   {
     sources: `docs/examples proto src/directory/server/features/heartbeat
@@ -149,7 +150,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "src/directory/balancer src/directory/server/features",
-    tests: "heartbeat/large-fleet",
+    tests: "directory/server/heartbeat/large-fleet",
   },
   {
     sources: `package.json .ci docs/build src/index.ts src/library src/cli/cadastre.cjs

@@ -51,10 +51,16 @@ test.each([
   [12, ["a/new", "a/short", "b/only"]],
 ])("beside 89 s of other unit tests, one of %i s leaves %j in npm test", (middle, quick) => {
   const fileOf = (name: string) => `test/${name}.test.ts`;
-  const seconds = { "a/short": 1, "a/middle": middle, "a/long": 48, "b/only": 40, "week/w": 900 };
+  const seconds = {
+    "a/short": 1,
+    "a/middle": middle,
+    "a/long": 48,
+    "b/only": 40,
+    "sim/week/w": 900,
+  };
   const times = new Map(Object.entries(seconds).map(([name, time]) => [fileOf(name), time]));
   const tiers = tiersOf([fileOf("a/new"), fileOf("integration/new"), ...times.keys()], times);
   expect(tiers.quick).toEqual(quick.map(fileOf));
   expect(tiers.gate).toContain(fileOf("integration/new"));
-  expect(tiers.verify).toEqual([fileOf("week/w")]);
+  expect(tiers.verify).toEqual([fileOf("sim/week/w")]);
 });

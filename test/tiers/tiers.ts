@@ -32,7 +32,8 @@ export const LISTS = {
   alwaysQuick: `integration/demo/tour integration/grpc/unary integration/grpc/watch
     private-members`,
   /** These need more than Node and npm. */
-  neverQuick: "chaos/host/instruments cli/ci-run fence/stores/node-data samples tiers/selection",
+  neverQuick: `chaos/host/instruments cli/ci-run library/fence/stores/node-data
+    cli/importers/samples tiers/selection`,
 } as const;
 
 export function testFiles(): string[] {
@@ -63,13 +64,15 @@ export function tiersOf(
   };
 }
 
-/** Each folder of `test` gets its quickest file in, so that no part goes untested. */
+const PART = /^test\/((common|directory|library)\/)?[^/]+/;
+
+/** Each part gets its quickest file in, so that none goes untested. */
 function withinBudget(files: readonly string[], secondsOf: (file: string) => number): Set<string> {
   let left = QUICK_SHARE * files.reduce((sum, file) => sum + secondsOf(file), 0);
   const chosen = new Set<string>();
   const parts = new Set<string | undefined>();
   for (const file of files.toSorted((a, b) => secondsOf(a) - secondsOf(b))) {
-    const [, part] = file.split("/");
+    const part = PART.exec(file)?.[0];
     left -= secondsOf(file);
     if (left >= 0 || !parts.has(part)) chosen.add(file);
     parts.add(part);

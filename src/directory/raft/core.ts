@@ -4,7 +4,7 @@
  * Synchronous and total: no IO, clock, randomness or promise inside. A failed assertion is a bug;
  * whatever peers and clients can cause has an answer. Peers are trusted, not authenticated. Their
  * messages are checked at the wire; one that breaks the protocol itself stops us by an assertion.
- * SPEC.md lists the invariants, test/invariants/raft.ts checks them.
+ * SPEC.md lists the invariants, test/sim/invariants/raft.ts checks them.
  */
 
 import { assert } from "../../common/base/assert.ts";

@@ -1,7 +1,7 @@
 /**
  * A peer network inside one process: Transport and Forwarder for any number of servers, with links
  * that can be cut. For tests of what lies above a transport; the simulator has a lossy network of
- * its own. It keeps the same promises as net/ (test/conformance/transport.ts).
+ * its own. It keeps the same promises as net/ (test/kit/conformance/transport.ts).
  */
 
 import { defined } from "../../common/base/assert.ts";

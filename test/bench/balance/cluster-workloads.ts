@@ -1,9 +1,9 @@
 // The workloads of the `balance` benchmark that need the whole planner: a failover, several
 // keyspaces and a quiet one. They run real servers and storage nodes in simulated time.
-import { nodesOf, sum } from "../../balancer/by-load/load-model.ts";
+import { nodesOf, sum } from "../../directory/balancer/by-load/load-model.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { evenRates, type Rates, skewedRates, Traffic } from "../../kit/virtual/traffic.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { ringOf } from "./workloads.ts";
 
 const NODES = nodesOf(8);

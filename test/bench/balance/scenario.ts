@@ -1,6 +1,6 @@
 /** The `balance` scenario: how even the load planner keeps the nodes, a row per workload. */
 
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Finding, findingOf, type Scenario } from "../bench.ts";
 import { atMost } from "../report/results.ts";
 import { CLUSTER_WORKLOADS } from "./cluster-workloads.ts";

@@ -11,8 +11,8 @@ import {
   nodesOf,
   type Policy,
   sum,
-} from "../../balancer/by-load/load-model.ts";
-import { there } from "../../there.ts";
+} from "../../directory/balancer/by-load/load-model.ts";
+import { there } from "../../kit/there.ts";
 import type { Row } from "./plot.ts";
 
 const NODES = nodesOf(9);

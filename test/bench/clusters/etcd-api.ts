@@ -3,7 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { type Client, Metadata } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { LOADER_OPTIONS } from "../../wire/loaded.ts";
+import { LOADER_OPTIONS } from "../../common/wire/loaded.ts";
 
 export interface EtcdMethod<Request, Answer> {
   readonly path: string;

@@ -15,7 +15,7 @@ import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
 import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import type { ClusterStatus, GroupStatus } from "../../../src/common/wire/api.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster, type ServerAddresses } from "../../kit/processes/cluster.ts";
 import { eventually } from "../../kit/processes/waiting.ts";

@@ -5,7 +5,7 @@
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 /** With a single core, both sides get it. Threads that start later inherit their side. */
 export function pin(side: "servers" | "nodes", pids: readonly number[]): void {

@@ -3,7 +3,7 @@
 import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
 import type { HeartbeatNodePorts } from "../../kit/heartbeat-node.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { openRawStream } from "../load/raw-stream.ts";
 
 export function dialHeartbeats(

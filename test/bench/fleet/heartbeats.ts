@@ -8,7 +8,7 @@ import { systemClock, systemTimers } from "../../../src/directory/server/transpo
 import { HeartbeatNode } from "../../kit/heartbeat-node.ts";
 import { cpuMsOf, memoryMbOf } from "../../kit/processes/usage.ts";
 import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { findingOf, type Scenario, type Setting } from "../bench.ts";
 import { callEtcd, LEASE } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";

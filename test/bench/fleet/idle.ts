@@ -6,7 +6,7 @@
 import { partitionBounds } from "../../../src/common/keys/partitions.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import { delay } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";

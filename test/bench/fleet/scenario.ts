@@ -7,7 +7,7 @@
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import { cpuMsOf, memoryMbOf } from "../../kit/processes/usage.ts";
 import { delay, secondsOf } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
 import { type OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { importRanges } from "../leases/owned-ranges.ts";

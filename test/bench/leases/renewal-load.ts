@@ -9,7 +9,7 @@ import type { ServerChannel } from "../../../src/library/client/channel.ts";
 import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import type { Owner, RenewalPair } from "../../../src/common/wire/api.ts";
 import { KNOWN_PAIRS_MAX, RENEWAL_WAIT_SHARE } from "../../../src/common/wire/limits.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { BackgroundLoad } from "../bench.ts";
 import { type OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { Pacer } from "../load/pacer.ts";

@@ -5,7 +5,7 @@
 
 import type { Client } from "../../../src/library/client/client.ts";
 import { delay } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
 import { atLeast, atMost, overRounds } from "../report/results.ts";
 import { withContestants } from "./contestants.ts";

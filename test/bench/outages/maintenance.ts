@@ -9,7 +9,7 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import { delay, secondsOf } from "../../kit/processes/waiting.ts";
 import { registration } from "../../kit/values.ts";
 import { hasSettled } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Bench } from "../bench.ts";
 import { SUBJECT } from "../clusters/subject.ts";
 

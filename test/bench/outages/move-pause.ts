@@ -5,7 +5,7 @@
 
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { Cadastre } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Finding, Scenario } from "../bench.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { freeBasePort } from "../../kit/processes/ports.ts";

@@ -7,7 +7,7 @@
 import type { Fleet } from "../../../src/cli/verbs/demo/tour/fleet.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { Cadastre, Routes } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Finding, Scenario, Setting, Sizes } from "../bench.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";

@@ -1,6 +1,6 @@
 /** The CPU time of idle replicated nodes with many ranges and with few, over the same seconds. */
 
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
 import { coresBetween, readCpu } from "../load/load.ts";

@@ -3,7 +3,7 @@
 import { Agent } from "node:http";
 import path from "node:path";
 import { type Cadastre, connect, type Routes } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Setting } from "../bench.ts";
 import { startPrograms } from "../clusters/builds.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";

@@ -1,7 +1,7 @@
 // How results are judged and written: a missed floor is shown and is no failure, and what could not
 // be measured is never called good.
 import { expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { atLeast, atMost, type Bound, type Outcome, type Row, rowsToJson } from "./results.ts";
 import { toReport } from "./tables.ts";
 

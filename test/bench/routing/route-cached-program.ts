@@ -21,7 +21,7 @@ import {
   record,
   refuse,
   snapshotFrame,
-} from "../../client/support.ts";
+} from "../../library/client/support.ts";
 import { fromBuild, serveSteps } from "../clusters/build-program.ts";
 
 type RouteCache = clientLibrary.RouteCache;

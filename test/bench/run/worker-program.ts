@@ -1,7 +1,7 @@
 /** The process that runs scenarios for worker.ts. It gets the benchmark's own command line. */
 
 import path from "node:path";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Bench, type Finding, type Setting } from "../bench.ts";
 import { Cleanups } from "../../kit/processes/cleanups.ts";
 import { EtcdCluster, etcdVersion } from "../clusters/etcd-cluster.ts";

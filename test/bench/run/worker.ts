@@ -7,7 +7,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { failed, type Result } from "../../../src/common/base/result.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Finding } from "../bench.ts";
 import type { Build } from "../../kit/processes/builds.ts";
 import { RELEASE_VARIABLE } from "../clusters/subject.ts";

@@ -10,7 +10,7 @@ import { type Running, start } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { memoryMbOf } from "../../kit/processes/usage.ts";
 import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Setting } from "../bench.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { SUBJECT } from "../clusters/subject.ts";

@@ -6,10 +6,10 @@
  */
 
 import type { RangeView } from "../../../src/directory/balancer/view/cluster.ts";
-import { sum, WINDOW_S } from "../../balancer/by-load/load-model.ts";
-import { PlannedShard } from "../../balancer/by-load/planned-shard.ts";
-import { grantsOf, Model } from "../../balancer/model.ts";
-import { there } from "../../there.ts";
+import { sum, WINDOW_S } from "../../directory/balancer/by-load/load-model.ts";
+import { PlannedShard } from "../../directory/balancer/by-load/planned-shard.ts";
+import { grantsOf, Model } from "../../directory/balancer/model.ts";
+import { there } from "../../kit/there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
 import { atMost } from "../report/results.ts";
 

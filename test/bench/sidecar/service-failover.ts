@@ -7,7 +7,7 @@
 import { connect } from "../../../src/index.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { delay, until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
 import { atMost, overRounds } from "../report/results.ts";
 import { BARE, listen, verb, WAIT_MS } from "./scenario.ts";

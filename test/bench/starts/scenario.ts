@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { outputOf, type Running, start, startProgram } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddresses } from "../../kit/processes/ports.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Bench, type Finding, findingOf, type Scenario } from "../bench.ts";
 import { SUBJECT } from "../clusters/subject.ts";
 import { atMost, type RowHead } from "../report/results.ts";

@@ -16,7 +16,7 @@ import { METHODS } from "../../../src/common/wire/methods.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
 import { EXCLUSIVE_RANGES, grantItem as grantItemOf } from "../../kit/values.ts";
 import { keyOf, uuidOf } from "./names.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+import { SENT_AGAIN } from "../../kit/sent-again.ts";
 
 export const NODE_ID = "bench-node";
 const KEYSPACE_PREFIX = "bench-grants-";

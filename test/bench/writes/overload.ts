@@ -9,7 +9,7 @@ import * as fence from "../../../src/library/fence/index.ts";
 import type { GrantItem } from "../../../src/common/wire/api.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Bench, cpuText, type Finding, type Scenario, watchedPids } from "../bench.ts";
 import { holdRanges, isServed } from "../leases/bench-seat.ts";
 import { importRanges } from "../leases/owned-ranges.ts";

@@ -3,7 +3,7 @@
  * checks and the audit log, beside the same load against a cluster without them.
  */
 
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import {
   Bench,
   cpuText,

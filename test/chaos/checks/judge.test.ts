@@ -7,8 +7,8 @@ import { expect, test } from "vitest";
 import type { Revision } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { Cause, Header, RangeRecord, WatchFrame } from "../../../src/common/wire/api.ts";
-import type { Operation } from "../../history/judge.ts";
-import { record, type RecordFields } from "../../client/support.ts";
+import type { Operation } from "../history/judge.ts";
+import { record, type RecordFields } from "../../library/client/support.ts";
 import { judgeRound, type ReadSeen, type RoundSeen } from "./judge.ts";
 import { WitnessedMap } from "./witnessed-map.ts";
 

@@ -11,9 +11,9 @@ import type {
   ReadOptions,
   WatchFrame,
 } from "../../../src/common/wire/api.ts";
-import { firstStatesOf, judgeBlackBox } from "../../history/black-box.ts";
-import { Floors } from "../../history/floors.ts";
-import { judge, type Operation, revisionOf } from "../../history/judge.ts";
+import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
+import { Floors } from "../history/floors.ts";
+import { judge, type Operation, revisionOf } from "../history/judge.ts";
 import { ReadsChecker } from "../../sim/checkers/raft/p14-reads.ts";
 import { WatchChecker } from "../../sim/checkers/p20-watch.ts";
 import { type Violation, violationOf } from "./violation.ts";

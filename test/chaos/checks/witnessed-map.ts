@@ -6,7 +6,7 @@
 
 import type { Revision } from "../../../src/common/base/brands.ts";
 import type { RangeRecord, RevisionChanges, WatchFrame } from "../../../src/common/wire/api.ts";
-import type { Witness } from "../../history/judge.ts";
+import type { Witness } from "../history/judge.ts";
 import { checkTiling } from "../../sim/checkers/p15-tiling.ts";
 import { EpochsChecker } from "../../sim/checkers/p17-epochs.ts";
 import { type MapHistory, RangeVersions } from "../../sim/properties/range-versions.ts";

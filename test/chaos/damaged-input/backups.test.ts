@@ -1,21 +1,26 @@
 // Damaged backups, and damaged snapshots inside backups whose own checksums are sound: a
 // BackupError of one line, or a state that can be restored.
 import { beforeAll, expect, test } from "vitest";
-import { BackupError } from "../../src/directory/backup/errors.ts";
+import { BackupError } from "../../../src/directory/backup/errors.ts";
 import {
   type BackupFrame,
   BackupEncoder,
   decodeBackup,
-} from "../../src/directory/backup/format.ts";
-import { beginGeneration } from "../../src/directory/backup/generation.ts";
-import { type ClusterImage, imageOf, loadBackup } from "../../src/directory/backup/load.ts";
-import { type Bytes, bytesEqual } from "../../src/common/base/bytes.ts";
-import type { Prng } from "../../src/common/base/prng.ts";
-import { RootMachine } from "../../src/directory/machine/root/machine.ts";
-import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
-import { backupOf, nextOf, restore } from "../backup/support.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { framesOf, restore as load, sealed, snapshotOf } from "../machine/snapshots.ts";
+} from "../../../src/directory/backup/format.ts";
+import { beginGeneration } from "../../../src/directory/backup/generation.ts";
+import { type ClusterImage, imageOf, loadBackup } from "../../../src/directory/backup/load.ts";
+import { type Bytes, bytesEqual } from "../../../src/common/base/bytes.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import { backupOf, nextOf, restore } from "../../directory/backup/support.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import {
+  framesOf,
+  restore as load,
+  sealed,
+  snapshotOf,
+} from "../../directory/machine/snapshots.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed, inPieces } from "./damage.ts";
 
 const SLOW = { timeout: DAMAGE_TIMEOUT_MS };

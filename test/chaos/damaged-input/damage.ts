@@ -1,7 +1,7 @@
 // Seeded damage to bytes, for the parsers that we wrote. DAMAGE_RUNS=100000 runs the long form, and
 // a failure prints the seed that DAMAGE_SEED repeats.
-import { type Bytes, concatBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
+import { type Bytes, concatBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 
 const RUNS = Number(process.env["DAMAGE_RUNS"] ?? 1_000);
 const ONLY_SEED = process.env["DAMAGE_SEED"];

@@ -2,20 +2,20 @@
 // findings of one line each, and a map that is importable only if it tiles the key space.
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { Prng } from "../../src/common/base/prng.ts";
-import { detectFormat } from "../../src/cli/importers/detect-format.ts";
-import { importMap } from "../../src/cli/importers/import-map.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { detectFormat } from "../../../src/cli/importers/detect-format.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
 import {
   type ImportedMap,
   isImportable,
   MAP_FORMATS,
   tiles,
-} from "../../src/cli/importers/imported-map.ts";
-import { decodeText, NotTextError } from "../../src/common/text/decode.ts";
-import { generateMap } from "../fixtures/generate-map.ts";
+} from "../../../src/cli/importers/imported-map.ts";
+import { decodeText, NotTextError } from "../../../src/common/text/decode.ts";
+import { generateMap } from "../../fixtures/generate-map.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed, inPieces } from "./damage.ts";
 
-const FOLDER = new URL("../fixtures/maps/", import.meta.url);
+const FOLDER = new URL("../../fixtures/maps/", import.meta.url);
 const FILES = readdirSync(FOLDER, { recursive: true, encoding: "utf8" })
   .filter((name) => /\.(txt|json|conf)$/.test(name) && !name.includes("keys"))
   .toSorted((a, b) => Number(a > b) - Number(a < b))

@@ -3,21 +3,27 @@
 // status.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, Revision, ServerId, Term } from "../../src/common/base/brands.ts";
-import type { Result } from "../../src/common/base/result.ts";
-import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
-import { decodeFrame, encodeFrame } from "../../src/directory/net/stream/frames.ts";
-import type { Envelope } from "../../src/directory/raft/messages.ts";
-import { LOG_START } from "../../src/directory/raft/types.ts";
+import type {
+  GroupId,
+  LogIndex,
+  Revision,
+  ServerId,
+  Term,
+} from "../../../src/common/base/brands.ts";
+import type { Result } from "../../../src/common/base/result.ts";
+import { PEER_SERVICE } from "../../../src/directory/net/peer-channel.ts";
+import { decodeFrame, encodeFrame } from "../../../src/directory/net/stream/frames.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import { LOG_START } from "../../../src/directory/raft/types.ts";
 import {
   FORWARDED_ANSWERS,
   FORWARDED_COMMANDS,
-} from "../../src/directory/net/wire/forward-many.ts";
-import * as forward from "../../src/directory/net/wire/peer-forward.ts";
-import * as snapshot from "../../src/directory/net/wire/peer-snapshot.ts";
-import { Flaw } from "../../src/common/wire/protobuf/codec.ts";
-import type { Serializer } from "../../src/common/wire/protobuf/messages.ts";
-import { envelopeOf, MESSAGES } from "../wire/arbitraries/peer-arbitraries.ts";
+} from "../../../src/directory/net/wire/forward-many.ts";
+import * as forward from "../../../src/directory/net/wire/peer-forward.ts";
+import * as snapshot from "../../../src/directory/net/wire/peer-snapshot.ts";
+import { Flaw } from "../../../src/common/wire/protobuf/codec.ts";
+import type { Serializer } from "../../../src/common/wire/protobuf/messages.ts";
+import { envelopeOf, MESSAGES } from "../../common/wire/arbitraries/peer-arbitraries.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed } from "./damage.ts";
 
 const { Exchange, FetchSnapshot, Forward } = PEER_SERVICE;

@@ -3,12 +3,12 @@
 // REQUEST_SEEDS=20 runs the long form.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { methodOf } from "../../src/common/wire/api-services.ts";
-import { methodRows } from "../../src/common/wire/methods.ts";
-import { Rig, valueOf } from "../heartbeat/rig.ts";
-import { freshId } from "../kit/virtual/calls.ts";
-import { there } from "../there.ts";
-import { samplesOf } from "../wire/arbitraries/arbitraries.ts";
+import { methodOf } from "../../../src/common/wire/api-services.ts";
+import { methodRows } from "../../../src/common/wire/methods.ts";
+import { Rig, valueOf } from "../../directory/server/heartbeat/rig.ts";
+import { freshId } from "../../kit/virtual/calls.ts";
+import { there } from "../../kit/there.ts";
+import { samplesOf } from "../../common/wire/arbitraries/arbitraries.ts";
 import { extremesOf } from "./extremes.ts";
 
 const SEEDS = Number(process.env["REQUEST_SEEDS"] ?? 1);

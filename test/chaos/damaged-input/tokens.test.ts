@@ -1,23 +1,23 @@
 // Tokens, tickets and cursors with valid checksums, and one field at an extreme. A server answers
 // or refuses each. It would end if a call, an answer's encoding or a later log entry threw.
 import { describe, expect, test } from "vitest";
-import { base64ToBytes, bytesToBase64 } from "../../src/common/base/base64.ts";
-import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { byteString, decode, encode, struct, text, uint } from "../../src/common/base/codec.ts";
-import type { Result } from "../../src/common/base/result.ts";
-import type { Refusal, WatchRequest } from "../../src/common/wire/api.ts";
-import type { ApiServices } from "../../src/common/wire/api-services.ts";
-import { METHODS } from "../../src/common/wire/methods.ts";
-import type { MethodRow } from "../../src/common/wire/rpc.ts";
-import { type Beat, HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
-import * as resume from "../../src/directory/fanout/tokens.ts";
-import * as sealed from "../../src/directory/server/features/heartbeat/token.ts";
-import { CopyingRig } from "../heartbeat/copying-rig.ts";
-import { beatOf, Rig, valueOf } from "../heartbeat/rig.ts";
-import { LINEARIZABLE, listRequest } from "../kit/virtual/calls.ts";
-import { clientOf, routerOver } from "../kit/virtual/clients.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { base64ToBytes, bytesToBase64 } from "../../../src/common/base/base64.ts";
+import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { byteString, decode, encode, struct, text, uint } from "../../../src/common/base/codec.ts";
+import type { Result } from "../../../src/common/base/result.ts";
+import type { Refusal, WatchRequest } from "../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
+import type { MethodRow } from "../../../src/common/wire/rpc.ts";
+import { type Beat, HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
+import * as resume from "../../../src/directory/fanout/tokens.ts";
+import * as sealed from "../../../src/directory/server/features/heartbeat/token.ts";
+import { CopyingRig } from "../../directory/server/heartbeat/copying-rig.ts";
+import { beatOf, Rig, valueOf } from "../../directory/server/heartbeat/rig.ts";
+import { LINEARIZABLE, listRequest } from "../../kit/virtual/calls.ts";
+import { clientOf, routerOver } from "../../kit/virtual/clients.ts";
+import { WAIT } from "../../kit/virtual/cluster.ts";
+import { there } from "../../kit/there.ts";
 import { extremesOf } from "./extremes.ts";
 
 const PLACES = [

@@ -2,7 +2,7 @@
  * What may become of a disk at one moment of a recorded life, and what a store then owes.
  */
 
-import type { Prng } from "../../src/common/base/prng.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import type { Duty } from "./judge.ts";
 import { ALL, type Image, NONE, type ReplayedDisk, type Write } from "./replayed-disk.ts";
 

@@ -53,7 +53,7 @@ test.each<[string, Found, Duty, number, string]>([
 
 test("every planted fault has its one place in the source", () => {
   const stale = PLANTED.filter(({ file, from }) => {
-    const source = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
+    const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
     return source.split(from).length !== 2;
   });
   expect(stale).toEqual([]);

@@ -2,7 +2,7 @@
  * Whether what a store holds after a crash agrees with what it had told before (laws 29 and 30).
  */
 
-import { defined } from "../../src/common/base/assert.ts";
+import { defined } from "../../../src/common/base/assert.ts";
 import type { Expected } from "./script.ts";
 
 /** What a recorded life says of itself. */

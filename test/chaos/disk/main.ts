@@ -7,7 +7,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, Option } from "commander";
-import { wholeNumber } from "../sim/runner/whole-number.ts";
+import { wholeNumber } from "../../sim/runner/whole-number.ts";
 import { FACTS } from "./facts.ts";
 import { PLANTED, tryPlanted } from "./planted.ts";
 import { type Image, writeImage } from "./replayed-disk.ts";

@@ -4,11 +4,11 @@
  */
 
 import { createHash } from "node:crypto";
-import { assert } from "../../src/common/base/assert.ts";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { openNodeData } from "../../src/library/fence/stores/node-data.ts";
-import { openLevelStore } from "../../src/library/level/index.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
+import { openLevelStore } from "../../../src/library/level/index.ts";
 
 /** From less than a sector to more than two of LevelDB's blocks. */
 const SIZES = [40, 6_000, 300, 70_000, 900];

@@ -19,7 +19,7 @@ const ANSWER_MS_MAX = 60_000;
 
 export function programOf(child: string, args: readonly string[], patch?: Patch): Program {
   const imports = [
-    ...(child.endsWith(".ts") ? ["../typescript.mjs"] : []),
+    ...(child.endsWith(".ts") ? ["../../typescript.mjs"] : []),
     ...(patch === undefined ? [] : ["children/plant.mjs"]),
   ].map((file) => `--import=${new URL(file, import.meta.url).href}`);
   const main = fileURLToPath(new URL(`children/${child}`, import.meta.url));

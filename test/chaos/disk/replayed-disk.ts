@@ -8,7 +8,7 @@
 
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { assert, defined } from "../../src/common/base/assert.ts";
+import { assert, defined } from "../../../src/common/base/assert.ts";
 import type { Call } from "./strace.ts";
 
 /** Contents by path, folders before what is in them. The buffers are shared: never change one. */

@@ -4,11 +4,11 @@
  */
 
 import { createHash } from "node:crypto";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import type { Entry } from "../../src/directory/raft/types.ts";
-import type { DurableStep, LoadedReplica } from "../../src/directory/replica/ports.ts";
-import type { StoreIdentity } from "../../src/directory/storage/log/records.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
+import type { DurableStep, LoadedReplica } from "../../../src/directory/replica/ports.ts";
+import type { StoreIdentity } from "../../../src/directory/storage/log/records.ts";
 import {
   describeReplicas,
   entryOf,
@@ -19,7 +19,7 @@ import {
   stepOf,
   StoreModel,
   type TestReplica,
-} from "../conformance/log-steps.ts";
+} from "../../kit/conformance/log-steps.ts";
 
 export const REPLICAS: readonly TestReplica[] = [replicaOf(0), replicaOf(1)];
 export const IDENTITY: StoreIdentity = {

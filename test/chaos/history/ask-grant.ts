@@ -3,10 +3,10 @@
  * for again by its request id (law 5).
  */
 
-import type { GroupId } from "../../src/common/base/brands.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { CoordinationError } from "../../src/library/client/errors.ts";
-import type { GrantItem, RequestId } from "../../src/common/wire/api.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { GrantItem, RequestId } from "../../../src/common/wire/api.ts";
 import type { GrantOutcome } from "./judge.ts";
 
 export interface AskedGrant {

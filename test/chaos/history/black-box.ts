@@ -7,7 +7,7 @@
  * a merge), an unowned range gets one (a merge). When they happen is for other checkers to judge.
  */
 
-import type { RangeRecord } from "../../src/common/wire/api.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 import type { Operation, Witness } from "./judge.ts";
 import { linearize } from "./linearize.ts";
 

@@ -4,9 +4,9 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
-import type { Cause, RangeRecord, RevisionChanges } from "../../src/common/wire/api.ts";
-import { record as plainRecord } from "../client/support.ts";
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { Cause, RangeRecord, RevisionChanges } from "../../../src/common/wire/api.ts";
+import { record as plainRecord } from "../../library/client/support.ts";
 import { judge, type Operation, type Witness } from "./judge.ts";
 
 interface Shape {

@@ -11,7 +11,7 @@
  * - epochs rise with every grant, and otherwise only by a merge.
  */
 
-import type { Cause, RangeRecord, RevisionChanges } from "../../src/common/wire/api.ts";
+import type { Cause, RangeRecord, RevisionChanges } from "../../../src/common/wire/api.ts";
 import { Floors } from "./floors.ts";
 
 export type Operation = {

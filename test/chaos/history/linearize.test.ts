@@ -1,7 +1,7 @@
 /** The search, on a register, against the definition: try every order. */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../src/common/base/prng.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import { linearize, type Model, type Timed } from "./linearize.ts";
 
 /** A read, a write, or both at once. */

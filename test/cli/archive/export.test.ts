@@ -1,14 +1,14 @@
 // Exports of a keyspace's data, while it is written, reshaped and failing.
 import { expect, test } from "vitest";
-import { writeEntries } from "../../src/cli/archive/blocks.ts";
-import { exportData } from "../../src/cli/archive/export.ts";
-import { Overlay } from "../../src/cli/archive/overlay.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { KeyspaceOptions } from "../../src/index.ts";
-import { exchange } from "../../src/library/replication/exchange.ts";
-import { MoverWorld, SILENCE, textOf } from "../mover/world.ts";
+import { writeEntries } from "../../../src/cli/archive/blocks.ts";
+import { exportData } from "../../../src/cli/archive/export.ts";
+import { Overlay } from "../../../src/cli/archive/overlay.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { KeyspaceOptions } from "../../../src/index.ts";
+import { exchange } from "../../../src/library/replication/exchange.ts";
+import { MoverWorld, SILENCE, textOf } from "../../library/replication/world.ts";
 import {
   beforeEachRequest,
   brief,

@@ -1,12 +1,12 @@
 // Imports of an export: replication, repetition, and what is refused before the first write.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { bytesToHex, concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { KeyspaceOptions } from "../../src/index.ts";
-import { positionOf } from "../../src/common/keys/position.ts";
-import type { MemoryStore } from "../../src/testing/index.ts";
-import { MoverWorld, SILENCE, textOf } from "../mover/world.ts";
-import { there } from "../there.ts";
+import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { KeyspaceOptions } from "../../../src/index.ts";
+import { positionOf } from "../../../src/common/keys/position.ts";
+import type { MemoryStore } from "../../../src/testing/index.ts";
+import { MoverWorld, SILENCE, textOf } from "../../library/replication/world.ts";
+import { there } from "../../kit/there.ts";
 import {
   beforeEachRequest,
   brief,

@@ -1,20 +1,20 @@
 // Exports and imports against a MoverWorld, with a folder in memory.
-import { readEntries, writeEntries } from "../../src/cli/archive/blocks.ts";
-import { exportData } from "../../src/cli/archive/export.ts";
-import { importData, type Imported } from "../../src/cli/archive/import.ts";
+import { readEntries, writeEntries } from "../../../src/cli/archive/blocks.ts";
+import { exportData } from "../../../src/cli/archive/export.ts";
+import { importData, type Imported } from "../../../src/cli/archive/import.ts";
 import {
   type Manifest,
   partFile,
   readManifest,
   writeManifest,
-} from "../../src/cli/archive/manifest.ts";
-import type { ArchiveContext, Folder } from "../../src/cli/archive/ports.ts";
-import { type Bytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { spanToText } from "../../src/common/keys/span-text.ts";
-import type { Delivery } from "../../src/testing/index.ts";
-import { type MoverWorld, textOf } from "../mover/world.ts";
-import { there } from "../there.ts";
+} from "../../../src/cli/archive/manifest.ts";
+import type { ArchiveContext, Folder } from "../../../src/cli/archive/ports.ts";
+import { type Bytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { spanToText } from "../../../src/common/keys/span-text.ts";
+import type { Delivery } from "../../../src/testing/index.ts";
+import { type MoverWorld, textOf } from "../../library/replication/world.ts";
+import { there } from "../../kit/there.ts";
 
 export type Contents = Record<string, string>;
 

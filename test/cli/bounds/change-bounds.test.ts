@@ -8,7 +8,7 @@ import type {
   GetRangeAnswer,
   RangeRecord,
 } from "../../../src/common/wire/api.ts";
-import { record, type RecordFields } from "../../client/support.ts";
+import { record, type RecordFields } from "../../library/client/support.ts";
 
 const WAIT_MS = 500;
 const wish = (revision: number, refusal?: string): BoundsWish => {

@@ -5,7 +5,7 @@ import { Stage } from "../../docs/commands/stage.ts";
 import { VirtualClients } from "../../kit/virtual/clients.ts";
 import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
 import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 /** The longest election timeout of the usual configuration, and what a call takes beside it. */
 const GAP_MS_MAX = 1_200 + 300;

@@ -7,7 +7,7 @@ import { localRefusal } from "../../../src/library/client/errors.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { Stage } from "../../docs/commands/stage.ts";
 import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 const LEASE_MS = 10_000;
 

@@ -5,7 +5,7 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { COMMANDS } from "../../kit/command-table.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { run } from "../run-cli.ts";
 
 const STATUS = "status --endpoints 127.0.0.1:1";

@@ -25,7 +25,7 @@ import {
   header as plainHeader,
   record as plainRecord,
   refusal as plainRefusal,
-} from "../../client/support.ts";
+} from "../../library/client/support.ts";
 
 const SHARD = 1 as GroupId;
 

@@ -7,12 +7,12 @@ import type { ServerChannel } from "../../../src/library/client/channel.ts";
 import type { AnyMethod } from "../../../src/common/wire/api-services.ts";
 import { byMethod } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { backupOf, restore } from "../../backup/support.ts";
+import { backupOf, restore } from "../../directory/backup/support.ts";
 import { startCommand } from "../../kit/virtual/cli.ts";
 import { clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { CliRun } from "../run-cli.ts";
 
 /** Once the RPC `after` has succeeded, no server answers the CLI for `outageMs`. */

@@ -1,7 +1,7 @@
 // The verbs in keyspaces that hash, against a whole server on virtual time.
 import { expect, test } from "vitest";
-import { fixture } from "../../importers/maps.ts";
-import { CASSANDRA_KEYS, cassandraRing } from "../../importers/oracles.ts";
+import { fixture } from "../importers/maps.ts";
+import { CASSANDRA_KEYS, cassandraRing } from "../importers/oracles.ts";
 import { clusterWith } from "../../kit/virtual/calls.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory } from "./fake-directory.ts";

@@ -1,7 +1,7 @@
 // `cadastre import`: the dry run, staging and commit, and what a failure leaves behind.
 import { expect, test } from "vitest";
 import { failed } from "../../../src/common/base/result.ts";
-import { fixture } from "../../importers/maps.ts";
+import { fixture } from "../importers/maps.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 

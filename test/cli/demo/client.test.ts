@@ -1,13 +1,13 @@
 // The reference client over a route cache. What follows each signal, case by case, is in
-// test/client/routing/signal-table.test.ts; here: that it does so, with all that a node must get.
+// test/library/client/routing/signal-table.test.ts; here: that it does so, with all that a node must get.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { failed, ok } from "../../src/common/base/result.ts";
-import type { Signal } from "../../src/library/client/index.ts";
-import { DemoClient, type NodeStub } from "../../src/cli/demo/client.ts";
-import { type Reason, REASON_NAMES } from "../../src/common/wire/errors.ts";
-import { MOVED, RoutingBench, said } from "../client/routing/routing-bench.ts";
-import { record } from "../client/support.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import type { Signal } from "../../../src/library/client/index.ts";
+import { DemoClient, type NodeStub } from "../../../src/cli/demo/client.ts";
+import { type Reason, REASON_NAMES } from "../../../src/common/wire/errors.ts";
+import { MOVED, RoutingBench, said } from "../../library/client/routing/routing-bench.ts";
+import { record } from "../../library/client/support.ts";
 
 const KEY = utf8ToBytes("a");
 

@@ -1,13 +1,13 @@
 import path from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { FencedTable } from "../../src/cli/demo/fenced-table.ts";
-import type { Write } from "../../src/cli/demo/store.ts";
-import type { FenceToken } from "../../src/library/fence/index.ts";
-import { span } from "../client/support.ts";
-import { testFolder } from "../kit/folders.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { FencedTable } from "../../../src/cli/demo/fenced-table.ts";
+import type { Write } from "../../../src/cli/demo/store.ts";
+import type { FenceToken } from "../../../src/library/fence/index.ts";
+import { span } from "../../library/client/support.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 let folder: string;
 let table: FencedTable;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { keyOfRank, zipf } from "../../src/cli/demo/load.ts";
+import { keyOfRank, zipf } from "../../../src/cli/demo/load.ts";
 
 test.each([
   [0, [300, 300, 300, 300]],

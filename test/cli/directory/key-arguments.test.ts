@@ -1,7 +1,7 @@
 // Keys on the command line, against a whole server on virtual time: TiDB's display form, and bytes
 // that were not UTF-8.
 import { expect, test } from "vitest";
-import { fixture } from "../../importers/maps.ts";
+import { fixture } from "../importers/maps.ts";
 import { clusterWith } from "../../kit/virtual/calls.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory } from "../commands/fake-directory.ts";

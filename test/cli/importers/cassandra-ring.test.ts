@@ -1,8 +1,8 @@
 // Expected numbers were counted from the files by other means than this importer.
 import { expect, test } from "vitest";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { isImportable } from "../../src/cli/importers/imported-map.ts";
-import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../src/common/keys/token.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { isImportable } from "../../../src/cli/importers/imported-map.ts";
+import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../../src/common/keys/token.ts";
 import {
   boundaryTokens,
   findingsOf,

@@ -1,7 +1,7 @@
 // One invented listing of CockroachDB's ranges in each of the shell's formats, and damaged.
 import { expect, test } from "vitest";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { summaryLines } from "../../src/cli/importers/summary.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { summaryLines } from "../../../src/cli/importers/summary.ts";
 import { findingsOf, importDetected, kindsOf, rangeTexts } from "./maps.ts";
 
 const ODD = String.raw`/10/"a|\",–"`;

@@ -4,7 +4,7 @@ import {
   FindingList,
   LINES_PER_FINDING_MAX,
   linesToText,
-} from "../../src/cli/importers/findings.ts";
+} from "../../../src/cli/importers/findings.ts";
 
 test("errors come first, then warnings, then the rest, each in their order", () => {
   const findings = new FindingList();

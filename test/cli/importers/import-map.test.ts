@@ -1,16 +1,16 @@
 // Damaged maps: every importer is total, and what it lets through tiles the key space (law 24).
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesEqual, bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { isValidSpan } from "../../src/common/base/span.ts";
-import { importMap } from "../../src/cli/importers/import-map.ts";
+import { bytesEqual, bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { isValidSpan } from "../../../src/common/base/span.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
 import {
   type ImportedMap,
   isImportable,
   MAP_FORMATS,
-} from "../../src/cli/importers/imported-map.ts";
-import { summaryLines } from "../../src/cli/importers/summary.ts";
-import { generateMap } from "../fixtures/generate-map.ts";
+} from "../../../src/cli/importers/imported-map.ts";
+import { summaryLines } from "../../../src/cli/importers/summary.ts";
+import { generateMap } from "../../fixtures/generate-map.ts";
 import { fixture } from "./maps.ts";
 
 const TEXTS = [

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { isValidSpan } from "../../src/common/base/span.ts";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { type ImportedRange, isImportable, tiles } from "../../src/cli/importers/imported-map.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { isValidSpan } from "../../../src/common/base/span.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import {
+  type ImportedRange,
+  isImportable,
+  tiles,
+} from "../../../src/cli/importers/imported-map.ts";
 
 function range(start: string, end: string | undefined): ImportedRange {
   const endKey = end === undefined ? undefined : utf8ToBytes(end);

@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { type ImportedRange, isImportable } from "../../src/cli/importers/imported-map.ts";
-import type { ImportedMap } from "../../src/cli/importers/imported-map.ts";
-import { keyToText } from "../../src/common/keys/text.ts";
-import { generateMap, generateMapLines } from "../fixtures/generate-map.ts";
+import { compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { type ImportedRange, isImportable } from "../../../src/cli/importers/imported-map.ts";
+import type { ImportedMap } from "../../../src/cli/importers/imported-map.ts";
+import { keyToText } from "../../../src/common/keys/text.ts";
+import { generateMap, generateMapLines } from "../../fixtures/generate-map.ts";
 import { findingsOf, kindsOf, rangeTexts } from "./maps.ts";
 
 function importLines(...lines: string[]): ReturnType<typeof importMap> {

@@ -1,9 +1,9 @@
 // The limits of an import are exact. test/integration/import/limits.test.ts has the heap caps.
 import { expect, test } from "vitest";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { isImportable, MAP_FORMATS } from "../../src/cli/importers/imported-map.ts";
-import { BOUNDARY_BYTES_MAX, MapSize } from "../../src/cli/importers/limits.ts";
-import { KEY_BYTES_MAX } from "../../src/common/wire/limits.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { isImportable, MAP_FORMATS } from "../../../src/cli/importers/imported-map.ts";
+import { BOUNDARY_BYTES_MAX, MapSize } from "../../../src/cli/importers/limits.ts";
+import { KEY_BYTES_MAX } from "../../../src/common/wire/limits.ts";
 import { kindsOf } from "./maps.ts";
 
 test("a boundary may be as long as a key on the wire, and no longer", () => {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { LINE_CHARS_MAX } from "../../src/cli/importers/limits.ts";
-import { linesOf } from "../../src/cli/importers/lines.ts";
+import { LINE_CHARS_MAX } from "../../../src/cli/importers/limits.ts";
+import { linesOf } from "../../../src/cli/importers/lines.ts";
 
 test("lines are numbered from 1, and lose any kind of line end and a byte order mark", () => {
   expect([...linesOf("\ufeffa\r\n\nb\rc\r\r\n\ufeffd")]).toEqual([

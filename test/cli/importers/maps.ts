@@ -1,18 +1,18 @@
 // What the importers' tests share: the fixtures, and maps in a form that is easy to compare.
 import { readFileSync } from "node:fs";
-import { detectFormat } from "../../src/cli/importers/detect-format.ts";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { decodeText } from "../../src/common/text/decode.ts";
-import type { Finding, Severity } from "../../src/cli/importers/findings.ts";
-import type { ImportedMap } from "../../src/cli/importers/imported-map.ts";
-import { spanName } from "../../src/cli/importers/span-name.ts";
-import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../../src/common/keys/token.ts";
-import { defined } from "../../src/common/base/assert.ts";
-import { spanContains } from "../../src/common/base/span.ts";
-import type { Bytes } from "../../src/common/base/bytes.ts";
+import { detectFormat } from "../../../src/cli/importers/detect-format.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { decodeText } from "../../../src/common/text/decode.ts";
+import type { Finding, Severity } from "../../../src/cli/importers/findings.ts";
+import type { ImportedMap } from "../../../src/cli/importers/imported-map.ts";
+import { spanName } from "../../../src/cli/importers/span-name.ts";
+import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../../../src/common/keys/token.ts";
+import { defined } from "../../../src/common/base/assert.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
 
 export function fixture(name: string): string {
-  return readFileSync(new URL(`../fixtures/maps/${name}`, import.meta.url), "utf8");
+  return readFileSync(new URL(`../../fixtures/maps/${name}`, import.meta.url), "utf8");
 }
 
 /** Reads a file's content as the CLI does with --extend and without --format. */

@@ -1,5 +1,5 @@
 // Where Cassandra and Redis said that keys belong (test/fixtures/maps/SOURCES.md).
-import type { Bytes } from "../../src/common/base/bytes.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
 import { fixture } from "./maps.ts";
 
 // Facts: [key, its Murmur3 token, the ring's next token, the node that owned the key], as three

@@ -1,9 +1,9 @@
 // Listings of Redis Clusters: who owns which slots, and what is odd about them.
 import { expect, test } from "vitest";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { type ImportedMap, isImportable } from "../../src/cli/importers/imported-map.ts";
-import { positionOf } from "../../src/common/keys/position.ts";
-import { tokenToKey } from "../../src/common/keys/token.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { type ImportedMap, isImportable } from "../../../src/cli/importers/imported-map.ts";
+import { positionOf } from "../../../src/common/keys/position.ts";
+import { tokenToKey } from "../../../src/common/keys/token.ts";
 import {
   boundaryTokens,
   findingsOf,

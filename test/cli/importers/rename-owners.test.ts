@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { renameOwners } from "../../src/cli/importers/rename-owners.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { renameOwners } from "../../../src/cli/importers/rename-owners.ts";
 import { findingsOf, fixture, kindsOf, rangeTexts } from "./maps.ts";
 
 const map = importMap("cassandra-ring", fixture("invented-ring-min-token.txt"));

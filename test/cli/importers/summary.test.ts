@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { importMap } from "../../src/cli/importers/import-map.ts";
-import { summaryLines } from "../../src/cli/importers/summary.ts";
+import { importMap } from "../../../src/cli/importers/import-map.ts";
+import { summaryLines } from "../../../src/cli/importers/summary.ts";
 import { fixture } from "./maps.ts";
 
 test("a summary tells size, ends, owners, findings and the outcome", () => {

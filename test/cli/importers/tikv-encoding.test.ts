@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Bytes, compareBytes } from "../../src/common/base/bytes.ts";
-import { areEncoded, decodeBoundary } from "../../src/cli/importers/tikv/tikv-encoding.ts";
+import { type Bytes, compareBytes } from "../../../src/common/base/bytes.ts";
+import { areEncoded, decodeBoundary } from "../../../src/cli/importers/tikv/tikv-encoding.ts";
 
 function encode(key: Bytes): Bytes {
   const encoded: number[] = [];

@@ -1,9 +1,9 @@
 // Expected numbers were counted from the files by other means than this importer.
 import { expect, test } from "vitest";
-import { defined } from "../../src/common/base/assert.ts";
-import { importMap, type ImportOptions } from "../../src/cli/importers/import-map.ts";
-import { type ImportedMap, isImportable } from "../../src/cli/importers/imported-map.ts";
-import { tidbKey } from "../../src/common/keys/index.ts";
+import { defined } from "../../../src/common/base/assert.ts";
+import { importMap, type ImportOptions } from "../../../src/cli/importers/import-map.ts";
+import { type ImportedMap, isImportable } from "../../../src/cli/importers/imported-map.ts";
+import { tidbKey } from "../../../src/common/keys/index.ts";
 import { findingsOf, fixture, importDetected, kindsOf, ownerOfKey, rangeTexts } from "./maps.ts";
 
 function importText(text: string, options: ImportOptions = {}): ImportedMap {

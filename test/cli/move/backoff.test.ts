@@ -1,6 +1,6 @@
 // Moves that fail are tried less and less often, and the operator is told so.
 import { expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Movers } from "./movers.ts";
 
 const OUTRUN: Movers["slow"] = (turn) => {

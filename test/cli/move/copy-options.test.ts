@@ -1,6 +1,6 @@
 // The CLI's options for copies: the minimum, the repair delay, purging, and comparing the data.
 import { expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { failureOf, Operator } from "../placement/operator.ts";
 import { Movers } from "./movers.ts";
 

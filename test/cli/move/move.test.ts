@@ -1,6 +1,6 @@
 // `cadastre move` and `cadastre range check` against a cluster in memory.
 import { describe, expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { failureOf, Operator } from "../placement/operator.ts";
 import { Movers } from "./movers.ts";
 

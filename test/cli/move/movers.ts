@@ -5,7 +5,7 @@ import { type Seat, takeSeat } from "../../../src/library/fence/seat.ts";
 import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Operator } from "../placement/operator.ts";
 
 const group = 1 as GroupId;

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import type { KeyspaceOptions } from "../../../src/index.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 const KEYS = Array.from({ length: 24 }, (_, at) => `k${at}`);
 const SESSION_MS = 12_000;

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 /** Node a has the first two of three ranges. */
 async function granted(data: "none" | "local" = "none"): Promise<VirtualNodes> {

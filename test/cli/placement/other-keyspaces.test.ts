@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { KeyspaceOptions } from "../../../src/index.ts";
 import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 const GRANT = "grant --keyspace kv --all --hand-over --to";
 const SPREAD = "balancer spread --keyspace kv --span .. --to";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { OWNERS_COUNTED_MAX } from "../../../src/cli/verbs/keyspace/show.ts";
 import { problemsOf } from "../../../src/directory/health/problems.ts";
 import { isGeneral, nodeOfProblem } from "../../../src/directory/health/subjects.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { failureOf, Operator } from "./operator.ts";
 
 /** Keyspace kv has four ranges, spread over these nodes. */

@@ -4,7 +4,7 @@ import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { keysView, readLoad, tenantsView } from "../../../src/cli/verbs/top/load.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
 import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 async function loadAfter(keys: readonly string[], options: KeyspaceOptions = {}) {
   const { node, world } = await World.withNode({}, { kind: "hash", partitions: 1, ...options });

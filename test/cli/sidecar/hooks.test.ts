@@ -5,12 +5,12 @@ import type {
   OwnedRange,
   ParticipantEntry,
   Reshaped,
-} from "../../src/library/fence/participant.ts";
-import { FinalFlushError } from "../../src/library/node/ranges/failed-flushes.ts";
-import { VirtualClock } from "../../src/testing/index.ts";
-import { Hooks, type HooksOptions } from "../../src/cli/sidecar/hooks.ts";
-import { SpanQueue } from "../../src/cli/sidecar/span-queue.ts";
-import { there } from "../there.ts";
+} from "../../../src/library/fence/participant.ts";
+import { FinalFlushError } from "../../../src/library/node/ranges/failed-flushes.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
+import { Hooks, type HooksOptions } from "../../../src/cli/sidecar/hooks.ts";
+import { SpanQueue } from "../../../src/cli/sidecar/span-queue.ts";
+import { there } from "../../kit/there.ts";
 import { eventually, Service } from "./support.ts";
 
 function range(rangeId: string, start: number, end: number): OwnedRange {

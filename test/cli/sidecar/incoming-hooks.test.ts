@@ -1,9 +1,9 @@
 // The hooks `incoming` and `cancelled`, between a real HTTP service and its sidecar's node.
 import type { ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ServiceNode } from "../../src/cli/sidecar/service-node.ts";
-import { createTestCluster } from "../../src/testing/index.ts";
-import { there } from "../there.ts";
+import { ServiceNode } from "../../../src/cli/sidecar/service-node.ts";
+import { createTestCluster } from "../../../src/testing/index.ts";
+import { there } from "../../kit/there.ts";
 import { eventually, type HookBody, Service } from "./support.ts";
 
 type Body = HookBody & { readonly preparation?: string; readonly prepared?: string };

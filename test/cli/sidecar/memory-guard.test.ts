@@ -4,14 +4,14 @@
 import http from "node:http";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { MemoryGuard } from "../../src/cli/sidecar/memory/memory-guard.ts";
-import type { MemoryMode } from "../../src/cli/sidecar/memory/modes.ts";
-import { StorageNode } from "../../src/library/join/storage-node.ts";
-import { OWN_SERVICE, upstreamSender } from "../../src/library/proxy/service/upstream.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import { VirtualClock } from "../../src/testing/index.ts";
-import { listen, open, OPTIONS, realWorld, send } from "../api/proxy/fleet.ts";
-import { there } from "../there.ts";
+import { MemoryGuard } from "../../../src/cli/sidecar/memory/memory-guard.ts";
+import type { MemoryMode } from "../../../src/cli/sidecar/memory/modes.ts";
+import { StorageNode } from "../../../src/library/join/storage-node.ts";
+import { OWN_SERVICE, upstreamSender } from "../../../src/library/proxy/service/upstream.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
+import { listen, open, OPTIONS, realWorld, send } from "../../library/api/proxy/fleet.ts";
+import { there } from "../../kit/there.ts";
 import { eventually } from "./support.ts";
 
 const DRAIN_MS = 10_000;

@@ -1,9 +1,9 @@
 // Who is signalled and when, on a made-up table of processes: cases that real ones cannot stage.
 
 import { expect, test } from "vitest";
-import { GracefulStop } from "../../src/cli/sidecar/child/graceful-stop.ts";
-import { type ProcessEntry, tableOf } from "../../src/cli/sidecar/child/process-table.ts";
-import { ProcessTree } from "../../src/cli/sidecar/child/process-tree.ts";
+import { GracefulStop } from "../../../src/cli/sidecar/child/graceful-stop.ts";
+import { type ProcessEntry, tableOf } from "../../../src/cli/sidecar/child/process-table.ts";
+import { ProcessTree } from "../../../src/cli/sidecar/child/process-tree.ts";
 
 /** Above any real process id. */
 const [LEADER, CHILD] = [10_000_001, 10_000_002];

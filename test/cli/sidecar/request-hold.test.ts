@@ -1,11 +1,11 @@
 // The pace at which waiting requests go to a restarted service, in virtual time.
 
 import { expect, test } from "vitest";
-import { RequestHold, type Verdict } from "../../src/cli/sidecar/memory/request-hold.ts";
-import type { Call } from "../../src/library/proxy/caller/call.ts";
-import type { UpstreamOptions } from "../../src/library/proxy/upstream-request.ts";
-import type { SendUpstream } from "../../src/library/proxy/service/upstream.ts";
-import { VirtualClock } from "../../src/testing/index.ts";
+import { RequestHold, type Verdict } from "../../../src/cli/sidecar/memory/request-hold.ts";
+import type { Call } from "../../../src/library/proxy/caller/call.ts";
+import type { UpstreamOptions } from "../../../src/library/proxy/upstream-request.ts";
+import type { SendUpstream } from "../../../src/library/proxy/service/upstream.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
 
 const COUNT = 100;
 /** TCP repeats a connection attempt after so long, if the listen backlog was full. */

@@ -1,11 +1,11 @@
 // Sidecars' nodes with their real guards, in virtual time. Each service is a model of a cache, and
 // every range gets a write ten times a second.
 import { expect, onTestFinished } from "vitest";
-import { MemoryGuard } from "../../src/cli/sidecar/memory/memory-guard.ts";
-import { Untouched } from "../../src/cli/sidecar/memory/untouched.ts";
-import { StorageNode } from "../../src/library/join/storage-node.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { MemoryGuard } from "../../../src/cli/sidecar/memory/memory-guard.ts";
+import { Untouched } from "../../../src/cli/sidecar/memory/untouched.ts";
+import { StorageNode } from "../../../src/library/join/storage-node.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 
 export const START_MS = 3_000;
 const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ServedKeys } from "../../src/cli/sidecar/memory/served-keys.ts";
-import type { Epoch } from "../../src/common/base/brands.ts";
+import { ServedKeys } from "../../../src/cli/sidecar/memory/served-keys.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
 
 const KEYS = 4;
 

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
-import { splitAddress } from "../../src/directory/server/config/schema.ts";
-import { freeAddress } from "../kit/processes/ports.ts";
+import { splitAddress } from "../../../src/directory/server/config/schema.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
 
 export interface HookBody {
   readonly event: string;

@@ -1,11 +1,11 @@
 // Planned restarts take turns, and a preloaded service gathers its ranges (decision 0103).
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Turns } from "../../src/directory/balancer/observe/readiness/turns.ts";
-import { RootContact } from "../../src/directory/server/features/placement/root-contact.ts";
-import { StorageNode } from "../../src/library/join/storage-node.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { byCode } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { Turns } from "../../../src/directory/balancer/observe/readiness/turns.ts";
+import { RootContact } from "../../../src/directory/server/features/placement/root-contact.ts";
+import { StorageNode } from "../../../src/library/join/storage-node.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { byCode } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import { RestartingFleet, START_MS } from "./restarting-fleet.ts";
 
 const LONG = { timeout: 120_000 };

@@ -4,7 +4,7 @@ import { expect, onTestFinished, vi } from "vitest";
 import { checkServable, missingKeyspace } from "../../../src/cli/verbs/sidecar/checks.ts";
 import type { CliError } from "../../../src/cli/messages/failure.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Desk, Scenario } from "./desk.ts";
 
 const MAP_PAGE = new URL("../../../src/directory/console/map-page.tsx", import.meta.url);

@@ -7,8 +7,8 @@ import { commandLine } from "../../../src/common/base/text/command-line.ts";
 import { findingText } from "../../../src/directory/balancer/explain/balancing.ts";
 import { parkedText } from "../../../src/directory/balancer/explain/crashes.ts";
 import { problemsOf } from "../../../src/directory/health/problems.ts";
-import { backupOf, restore } from "../../backup/support.ts";
-import { there } from "../../there.ts";
+import { backupOf, restore } from "../../directory/backup/support.ts";
+import { there } from "../../kit/there.ts";
 import { type Desk, LEASE_END_MS, type Scenario } from "./desk.ts";
 
 const AUTO = "--placement auto --data none";

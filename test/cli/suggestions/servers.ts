@@ -1,7 +1,7 @@
 // Suggestions about servers, shards and restores.
 import { expect } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
-import { backupOf, restore } from "../../backup/support.ts";
+import { backupOf, restore } from "../../directory/backup/support.ts";
 import type { Desk, Scenario } from "./desk.ts";
 
 const TWO_SHARDS = { count: 1, shards: 2 };

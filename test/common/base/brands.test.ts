@@ -8,7 +8,7 @@ import {
   REVISION_INDEX_LIMIT,
   revisionOf,
   revisionToEpoch,
-} from "../../src/common/base/brands.ts";
+} from "../../../src/common/base/brands.ts";
 
 test("a revision is generation * 2^44 + index, and gives its generation back", () => {
   const cases: [number, number][] = [

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { base64ToBytes, bytesToBase64 } from "../../src/common/base/base64.ts";
+import { base64ToBytes, bytesToBase64 } from "../../../src/common/base/base64.ts";
 import {
   bytesEqual,
   bytesToHex,
@@ -13,7 +13,7 @@ import {
   hexToBytes,
   prefixEnd,
   utf8ToBytes,
-} from "../../src/common/base/bytes.ts";
+} from "../../../src/common/base/bytes.ts";
 
 const anyBytes = fc.uint8Array({ maxLength: 20 });
 

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, concatBytes, hexToBytes } from "../../src/common/base/bytes.ts";
+import { bytesToHex, concatBytes, hexToBytes } from "../../../src/common/base/bytes.ts";
 import {
   bool,
   ByteWriter,
@@ -17,7 +17,7 @@ import {
   text,
   uint,
   union,
-} from "../../src/common/base/codec.ts";
+} from "../../../src/common/base/codec.ts";
 
 function hexOf<T>(codec: Codec<T>, value: T): string {
   return bytesToHex(encode(codec, value));

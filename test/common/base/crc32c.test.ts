@@ -1,9 +1,9 @@
 /** CRC-32C against published vectors (RFC 3720 B.4, Rocksoft's check value) and a bitwise model. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { crc32c } from "../../src/common/base/crc32c.ts";
-import { Prng } from "../../src/common/base/prng.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { crc32c } from "../../../src/common/base/crc32c.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 
 const ASCENDING = Uint8Array.from({ length: 32 }, (_, at) => at);
 /** An iSCSI SCSI read (10) command PDU. */

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Link, LinkedList } from "../../src/common/base/collections/linked-list.ts";
+import { type Link, LinkedList } from "../../../src/common/base/collections/linked-list.ts";
 
 test("a list holds what a Set would, even if a link is removed twice or after a shift", async () => {
   const step = fc.oneof(fc.constantFrom("push" as const, "push", "shift"), fc.nat(8));

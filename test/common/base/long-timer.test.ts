@@ -1,7 +1,7 @@
 // Delays beyond setTimeout's range, on the timers of clients, storage nodes and servers.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { processTimers } from "../../src/library/client/grpc/index.ts";
-import { systemTimers } from "../../src/directory/server/transport/system.ts";
+import { processTimers } from "../../../src/library/client/grpc/index.ts";
+import { systemTimers } from "../../../src/directory/server/transport/system.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -1,6 +1,6 @@
 // Which known word a misspelt one is taken for.
 import { expect, test } from "vitest";
-import { nearMiss } from "../../src/common/base/text/near-miss.ts";
+import { nearMiss } from "../../../src/common/base/text/near-miss.ts";
 
 test.each([
   ["tickMS", "tickMs"],

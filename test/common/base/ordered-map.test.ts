@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { bytesToHex, compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import {
   bytesMap,
   compareStrings,
@@ -10,8 +10,8 @@ import {
   numberMap,
   type OrderedMap,
   stringMap,
-} from "../../src/common/base/collections/ordered-map.ts";
-import { Prng } from "../../src/common/base/prng.ts";
+} from "../../../src/common/base/collections/ordered-map.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 
 /** Keys in order, by plain searching. */
 class Model {

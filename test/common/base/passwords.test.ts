@@ -1,16 +1,16 @@
 // Passwords in the URLs of messages: the masking itself, and each exit that uses it.
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
-import { printableSink } from "../../src/cli/program.ts";
+import { printableSink } from "../../../src/cli/program.ts";
 import {
   maskCutPasswords,
   maskPasswords,
   withoutPasswords,
-} from "../../src/common/base/text/passwords.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import { createServerLog } from "../../src/directory/server/process/logging.ts";
-import { Rejection } from "../../src/index.ts";
-import { refuseBounds } from "../../src/common/wire/rpcs/bounds.ts";
+} from "../../../src/common/base/text/passwords.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import { createServerLog } from "../../../src/directory/server/process/logging.ts";
+import { Rejection } from "../../../src/index.ts";
+import { refuseBounds } from "../../../src/common/wire/rpcs/bounds.ts";
 
 const URL_TEXT = "postgres://app:hunter2@db:5432/shop";
 

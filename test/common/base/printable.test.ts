@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { printableLine, printableLines } from "../../src/common/base/text/printable.ts";
+import { printableLine, printableLines } from "../../../src/common/base/text/printable.ts";
 
 test.each([
   ["a\nb\r\tc", String.raw`a\nb\r\tc`],

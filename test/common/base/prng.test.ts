@@ -1,7 +1,7 @@
 /** Seeded randomness: the same everywhere and for ever, since found seeds are kept as tests. */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../src/common/base/prng.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 
 test("a seed gives the sequence that it has always given", () => {
   const first = (seed: number): number[] => {

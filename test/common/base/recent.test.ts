@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Recent } from "../../src/common/base/collections/recent.ts";
+import { Recent } from "../../../src/common/base/collections/recent.ts";
 
 test("what is asked for again and again stays, and the rest goes", () => {
   const recent = new Recent<number, string>(10);

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes } from "../../src/common/base/bytes.ts";
+import { compareBytes } from "../../../src/common/base/bytes.ts";
 import {
   compareEndKeys,
   isValidSpan,
@@ -13,7 +13,7 @@ import {
   spansEqual,
   spansOverlap,
   WHOLE_SPAN,
-} from "../../src/common/base/span.ts";
+} from "../../../src/common/base/span.ts";
 
 /** Keys of up to two bytes from a small alphabet: its members tell every span of them apart. */
 const ALPHABET = [0, 1, 2, 255];

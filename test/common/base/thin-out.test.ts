@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { thinOut } from "../../src/common/base/collections/thin-out.ts";
+import { thinOut } from "../../../src/common/base/collections/thin-out.ts";
 
 test("a map with a hundred live entries stays below twice that, and loses no live one", () => {
   const map = new Map<number, number>();

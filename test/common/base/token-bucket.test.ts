@@ -1,9 +1,9 @@
 /** The rate at which snapshots leave. */
 
 import { expect, test } from "vitest";
-import type { MonotonicMs } from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { TokenBucket } from "../../src/common/base/time/token-bucket.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { TokenBucket } from "../../../src/common/base/time/token-bucket.ts";
 
 const START = { perSecond: 1_000, burst: 500, nowMs: 0 as MonotonicMs };
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { type OptionCheck, optionCheck } from "../../src/common/base/text/unknown-options.ts";
-import { processWarnings } from "../warnings.ts";
+import { type OptionCheck, optionCheck } from "../../../src/common/base/text/unknown-options.ts";
+import { processWarnings } from "../../kit/warnings.ts";
 
 function newCheck(): OptionCheck {
   type Options = { replicas?: number; leaseMs: number };

@@ -1,9 +1,14 @@
 // CockroachDB's printed keys keep their order as bytes, and can be printed again.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Bytes, bytesToHex, compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { cockroachKey, cockroachKeyToText } from "../../src/common/keys/cockroach.ts";
-import { there } from "../there.ts";
+import {
+  type Bytes,
+  bytesToHex,
+  compareBytes,
+  utf8ToBytes,
+} from "../../../src/common/base/bytes.ts";
+import { cockroachKey, cockroachKeyToText } from "../../../src/common/keys/cockroach.ts";
+import { there } from "../../kit/there.ts";
 
 function keyOf(text: string): Bytes {
   const key = there(cockroachKey(text));

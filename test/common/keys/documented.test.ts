@@ -1,9 +1,9 @@
 // The test values that the manual and the protos give to implementers, against the code.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../src/common/base/bytes.ts";
-import { positionOf } from "../../src/common/keys/position.ts";
-import { readPage } from "../docs/pages.ts";
+import { bytesToHex } from "../../../src/common/base/bytes.ts";
+import { positionOf } from "../../../src/common/keys/position.ts";
+import { readPage } from "../../docs/pages.ts";
 
 const ROW = /^\| `(\S+)` \| `(.+?)` \| `(\w{16})` \| (-?\d+) \| `(\w{16})` \|$/gm;
 
@@ -25,7 +25,7 @@ test.each(["docs/build/routing-tier.md", "proto/cadastre/v1/directory.proto"])(
   "%s has the hash and the position of abc",
   (file) => {
     const [hash, , position] = valuesOf("xxh64", "abc");
-    const text = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
+    const text = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
     expect(text.match(/\b[\da-f]{16}\b/g)).toEqual([hash, position]);
   },
 );

@@ -1,10 +1,10 @@
 // The ranges that a hash keyspace begins with share its keys evenly.
 import { expect, test } from "vitest";
-import { floorOfBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type Span, spanContains, WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { partitionBounds, positionsIn } from "../../src/common/keys/partitions.ts";
-import { positionOf } from "../../src/common/keys/position.ts";
-import { tokenToKey } from "../../src/common/keys/token.ts";
+import { floorOfBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type Span, spanContains, WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { partitionBounds, positionsIn } from "../../../src/common/keys/partitions.ts";
+import { positionOf } from "../../../src/common/keys/position.ts";
+import { tokenToKey } from "../../../src/common/keys/token.ts";
 
 test("partitions are equal parts of the tokens that the function gives", () => {
   expect(partitionBounds("xxh64", 1)).toEqual([]);

@@ -1,10 +1,10 @@
 // Every hash function against vectors that others have published.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Word } from "../../src/common/keys/hash/word.ts";
-import { positionOf } from "../../src/common/keys/position.ts";
-import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../src/common/keys/token.ts";
+import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Word } from "../../../src/common/keys/hash/word.ts";
+import { positionOf } from "../../../src/common/keys/position.ts";
+import { TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../../src/common/keys/token.ts";
 
 test("words add and multiply as whole numbers do, modulo 2^64", async () => {
   const any = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });

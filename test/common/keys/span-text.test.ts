@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { isValidSpan, type Span, WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { spanToArgument, spanToText, textToSpan } from "../../src/common/keys/span-text.ts";
+import { EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { isValidSpan, type Span, WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { spanToArgument, spanToText, textToSpan } from "../../../src/common/keys/span-text.ts";
 
 const anyKey = fc.oneof(
   fc.uint8Array({ maxLength: 12 }),

@@ -1,6 +1,6 @@
 // In a hash keyspace, the client takes a string for a key, even if it could pass as a position.
 import { expect, test } from "vitest";
-import { World } from "../kit/virtual/world.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 test("a lookup of a string of eight bytes finds the range that routes use", async () => {
   const world = new World();

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Bytes, bytesToHex, hexToBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { jsonToKey, keyToJson, keyToText, textToKey } from "../../src/common/keys/text.ts";
+import { type Bytes, bytesToHex, hexToBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { jsonToKey, keyToJson, keyToText, textToKey } from "../../../src/common/keys/text.ts";
 
 const anyKey = fc.oneof(
   fc.uint8Array({ maxLength: 40 }),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../src/common/base/bytes.ts";
-import { tidbKey, tidbKeyToText } from "../../src/common/keys/tidb.ts";
+import { bytesToHex } from "../../../src/common/base/bytes.ts";
+import { tidbKey, tidbKeyToText } from "../../../src/common/keys/tidb.ts";
 
 const TABLE_45 = "74800000000000002d";
 

@@ -1,13 +1,13 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, compareBytes } from "../../src/common/base/bytes.ts";
+import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
 import {
   keyToToken,
   textToToken,
   TOKEN_MAX,
   TOKEN_MIN,
   tokenToKey,
-} from "../../src/common/keys/token.ts";
+} from "../../../src/common/keys/token.ts";
 
 const tokens = fc.bigInt({ min: TOKEN_MIN, max: TOKEN_MAX });
 

@@ -5,12 +5,12 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { connect as connectLibrary } from "../../src/index.ts";
-import { Security } from "../../src/directory/server/transport/auth/security.ts";
-import type { Presented } from "../../src/common/tls/presented.ts";
-import { Revocations } from "../../src/common/tls/revocations.ts";
-import { TlsFiles, tlsFilesOf, type TlsOptions } from "../../src/common/tls/tls-files.ts";
-import { Trust } from "../../src/common/tls/trust.ts";
+import { connect as connectLibrary } from "../../../src/index.ts";
+import { Security } from "../../../src/directory/server/transport/auth/security.ts";
+import type { Presented } from "../../../src/common/tls/presented.ts";
+import { Revocations } from "../../../src/common/tls/revocations.ts";
+import { TlsFiles, tlsFilesOf, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import { Trust } from "../../../src/common/tls/trust.ts";
 import { type CertificateOptions, pemOf, Pki } from "./pki.ts";
 
 const MINUTE_MS = 60_000;

@@ -1,7 +1,7 @@
 // One file as the CA, the certificate and the key.
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { TlsFiles } from "../../src/common/tls/tls-files.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Pki } from "./pki.ts";
 
 test("a credentials file is reloaded, unless it was cut off before its authorities", async () => {

@@ -10,12 +10,12 @@ import {
   TOKEN_CHARS_MAX,
   TokenVerifier,
   VERIFYING_MAX,
-} from "../../src/directory/server/transport/auth/tokens.ts";
-import { identityInNames, identityToUri, toIdentity } from "../../src/common/tls/identity.ts";
-import { readTextSync, TlsError } from "../../src/common/tls/read-text.ts";
-import { Revocations, serialEntry } from "../../src/common/tls/revocations.ts";
-import { TlsFiles } from "../../src/common/tls/tls-files.ts";
-import { testFolder } from "../kit/folders.ts";
+} from "../../../src/directory/server/transport/auth/tokens.ts";
+import { identityInNames, identityToUri, toIdentity } from "../../../src/common/tls/identity.ts";
+import { readTextSync, TlsError } from "../../../src/common/tls/read-text.ts";
+import { Revocations, serialEntry } from "../../../src/common/tls/revocations.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { Pki } from "./pki.ts";
 
 const RUNS = { seed: Number(process.env["SEED"] ?? 32), numRuns: 400 };

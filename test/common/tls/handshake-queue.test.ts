@@ -4,9 +4,9 @@ import { type AddressInfo, createConnection, createServer, type Socket } from "n
 import { PassThrough } from "node:stream";
 import { connect, Server as TlsServer } from "node:tls";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { TlsAcceptor } from "../../src/common/tls/acceptor.ts";
-import { HANDSHAKE_SLICE_MS, HandshakeQueue } from "../../src/common/tls/handshake-queue.ts";
-import { TlsFiles } from "../../src/common/tls/tls-files.ts";
+import { TlsAcceptor } from "../../../src/common/tls/acceptor.ts";
+import { HANDSHAKE_SLICE_MS, HandshakeQueue } from "../../../src/common/tls/handshake-queue.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Pki } from "./pki.ts";
 
 const pki = await Pki.create();

@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { begunBy, finalPeriodsOf } from "../../src/common/tls/chain.ts";
-import { Revocations } from "../../src/common/tls/revocations.ts";
-import { ownPath, TlsFiles, type TlsOptions } from "../../src/common/tls/tls-files.ts";
-import { Trust } from "../../src/common/tls/trust.ts";
-import { there } from "../there.ts";
+import { begunBy, finalPeriodsOf } from "../../../src/common/tls/chain.ts";
+import { Revocations } from "../../../src/common/tls/revocations.ts";
+import { ownPath, TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import { Trust } from "../../../src/common/tls/trust.ts";
+import { there } from "../../kit/there.ts";
 import { Pki } from "./pki.ts";
 
 const HOUR_MS = 3_600_000;

@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { type CryptoKey, exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
-import { LOOPBACK_HOSTS } from "../../src/cli/verbs/certs/folder.ts";
-import { identityInNames } from "../../src/common/tls/identity.ts";
-import { issueCertificate, type KeyPair } from "../../src/common/tls/issue.ts";
+import { LOOPBACK_HOSTS } from "../../../src/cli/verbs/certs/folder.ts";
+import { identityInNames } from "../../../src/common/tls/identity.ts";
+import { issueCertificate, type KeyPair } from "../../../src/common/tls/issue.ts";
 // This comes after issue.ts, which loads its polyfill.
 import * as x509 from "@peculiar/x509";
-import { there } from "../there.ts";
+import { there } from "../../kit/there.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,10 +1,10 @@
 /** Servers that publish revocation lists to a feed, in virtual time. */
 
-import { Revocations, unlessKnown } from "../../src/common/tls/revocations.ts";
-import type { Header, RevocationsAnswer } from "../../src/common/wire/api.ts";
-import { localError } from "../../src/library/client/errors.ts";
-import { ASK_EVERY_MS, RevocationFeed } from "../../src/library/client/grpc/revocation-feed.ts";
-import { VirtualClock } from "../../src/testing/index.ts";
+import { Revocations, unlessKnown } from "../../../src/common/tls/revocations.ts";
+import type { Header, RevocationsAnswer } from "../../../src/common/wire/api.ts";
+import { localError } from "../../../src/library/client/errors.ts";
+import { ASK_EVERY_MS, RevocationFeed } from "../../../src/library/client/grpc/revocation-feed.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
 
 export class Publisher {
   readonly clock = new VirtualClock();

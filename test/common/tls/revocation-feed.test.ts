@@ -1,12 +1,12 @@
 // The copy of the revocation list that sidecars, gateways, routers and nodes keep.
-import { KNOWN_DIGESTS_MAX } from "../../src/common/wire/limits.ts";
+import { KNOWN_DIGESTS_MAX } from "../../../src/common/wire/limits.ts";
 import { PassThrough } from "node:stream";
-import { watchPeer } from "../../src/common/tls/revoked-peer.ts";
+import { watchPeer } from "../../../src/common/tls/revoked-peer.ts";
 import { expect, test, vi } from "vitest";
-import { OTHER_LIST_MS } from "../../src/library/client/grpc/revocation-feed.ts";
-import { electedCluster } from "../kit/virtual/calls.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
-import { hasSettled } from "../kit/virtual/time.ts";
+import { OTHER_LIST_MS } from "../../../src/library/client/grpc/revocation-feed.ts";
+import { electedCluster } from "../../kit/virtual/calls.ts";
+import { WAIT } from "../../kit/virtual/cluster.ts";
+import { hasSettled } from "../../kit/virtual/time.ts";
 import { Publisher } from "./published.ts";
 
 const node = (name: string) =>

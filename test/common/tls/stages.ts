@@ -1,6 +1,6 @@
 /** The stages of turning TLS on, and what happens when a process at one dials a port at another. */
 
-import type { TlsOptions } from "../../src/common/tls/tls-files.ts";
+import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 
 export const STAGES = ["off", "accept", "prefer", "require"] as const;
 export type Stage = (typeof STAGES)[number];

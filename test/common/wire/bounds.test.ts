@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { serviceOf } from "./loaded.ts";
-import { methodRows } from "../../src/common/wire/methods.ts";
+import { methodRows } from "../../../src/common/wire/methods.ts";
 
 // A request in the form that goes into the serializer: what any client in any language can send.
 type Plain = Readonly<Record<string, unknown>>;

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { described } from "../../src/common/wire/described.ts";
-import { serializer } from "../../src/common/wire/protobuf/messages.ts";
-import { ProtoType } from "../../src/common/wire/protobuf/schema.ts";
+import { described } from "../../../src/common/wire/described.ts";
+import { serializer } from "../../../src/common/wire/protobuf/messages.ts";
+import { ProtoType } from "../../../src/common/wire/protobuf/schema.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
 test.each([
   ["SplitRangeRequest", "cadastre.v1.SplitRangeRequest.splitKey has a codec"],

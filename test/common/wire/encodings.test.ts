@@ -6,23 +6,23 @@ import { readFileSync } from "node:fs";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
-import { failed, ok } from "../../src/common/base/result.ts";
-import { BELL, HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
-import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
-import { methodRows, METHODS } from "../../src/common/wire/methods.ts";
-import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { BELL, HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
+import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
+import { methodRows, METHODS } from "../../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
 import {
   FORWARDED_ANSWERS,
   FORWARDED_COMMANDS,
-} from "../../src/directory/net/wire/forward-many.ts";
-import { BATCH_FRAME } from "../../src/directory/net/wire/peer.ts";
-import { Flaw } from "../../src/common/wire/protobuf/codec.ts";
-import type { Serializer } from "../../src/common/wire/protobuf/messages.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import type { MethodRow } from "../../src/common/wire/rpc.ts";
-import { HEALTH } from "../../src/common/wire/standard/health.ts";
-import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
-import { there } from "../there.ts";
+} from "../../../src/directory/net/wire/forward-many.ts";
+import { BATCH_FRAME } from "../../../src/directory/net/wire/peer.ts";
+import { Flaw } from "../../../src/common/wire/protobuf/codec.ts";
+import type { Serializer } from "../../../src/common/wire/protobuf/messages.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import type { MethodRow } from "../../../src/common/wire/rpc.ts";
+import { HEALTH } from "../../../src/common/wire/standard/health.ts";
+import { WATCH_MANY } from "../../../src/common/wire/streams/watch-many.ts";
+import { there } from "../../kit/there.ts";
 import { samplesOf } from "./arbitraries/arbitraries.ts";
 import { envelopeOf, MESSAGES } from "./arbitraries/peer-arbitraries.ts";
 import { PROTO_FILES, PROTO_FOLDER } from "./loaded.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { GRPC_STATUS, isReason, REASONS } from "../../src/common/wire/errors.ts";
-import { readReasonTexts } from "../../src/common/wire/errors/texts.ts";
+import { GRPC_STATUS, isReason, REASONS } from "../../../src/common/wire/errors.ts";
+import { readReasonTexts } from "../../../src/common/wire/errors/texts.ts";
 import { PUBLIC_PROTOS } from "./loaded.ts";
 
 interface EnumType {

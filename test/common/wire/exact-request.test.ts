@@ -1,11 +1,11 @@
 // Numbers that an integer field cannot hold are named by field and value, and are never sent.
 import { expect, onTestFinished, test } from "vitest";
-import type { GroupId, Revision, ServerId } from "../../src/common/base/brands.ts";
-import { EMPTY_BYTES } from "../../src/common/base/bytes.ts";
-import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
-import { createTestCluster } from "../../src/testing/index.ts";
-import { encodeExactly } from "../../src/common/wire/exact-request.ts";
-import { METHODS } from "../../src/common/wire/methods.ts";
+import type { GroupId, Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { createTestCluster } from "../../../src/testing/index.ts";
+import { encodeExactly } from "../../../src/common/wire/exact-request.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 
 test.each([0.5, -1, Number.NaN, Infinity, 2 ** 53])("a join with capacity %d", async (capacity) => {
   const cluster = createTestCluster();

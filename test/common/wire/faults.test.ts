@@ -1,8 +1,8 @@
 // A node names its fault in a field, and one of 0.6.0 by a phrase. Both have the same effect.
 import { expect, test } from "vitest";
-import { faultIn, storedText } from "../../src/common/base/text/faults.ts";
-import { isLapsing } from "../../src/directory/balancer/observe/readiness/lateness.ts";
-import { Movers } from "../cli/move/movers.ts";
+import { faultIn, storedText } from "../../../src/common/base/text/faults.ts";
+import { isLapsing } from "../../../src/directory/balancer/observe/readiness/lateness.ts";
+import { Movers } from "../../cli/move/movers.ts";
 
 /** As release 0.6.0 sends and stores them. */
 const RELEASED = [

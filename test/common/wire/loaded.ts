@@ -3,10 +3,10 @@
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { loadSync, type MessageTypeDefinition, type PackageDefinition } from "@grpc/proto-loader";
-import type { PlainSerializer as Serializer } from "../../src/common/wire/protobuf/plain.ts";
-import { there } from "../there.ts";
+import type { PlainSerializer as Serializer } from "../../../src/common/wire/protobuf/plain.ts";
+import { there } from "../../kit/there.ts";
 
-export const PROTO_FOLDER = fileURLToPath(new URL("../../proto/", import.meta.url));
+export const PROTO_FOLDER = fileURLToPath(new URL("../../../proto/", import.meta.url));
 export const PROTO_FILES = readdirSync(PROTO_FOLDER, { recursive: true, encoding: "utf8" }).filter(
   (name) => name.endsWith(".proto"),
 );

@@ -2,9 +2,9 @@
 // under its id.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { failed, ok } from "../../src/common/base/result.ts";
-import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { SAMPLES } from "./arbitraries/arbitraries.ts";
 
 const { request, answer } = SAMPLES.directory.lookupBatch;

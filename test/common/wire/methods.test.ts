@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
-import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
-import { methodRows, publicServices } from "../../src/common/wire/methods.ts";
-import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
+import { HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
+import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
+import { methodRows, publicServices } from "../../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
 import { serviceOf } from "./loaded.ts";
-import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
-import { there } from "../there.ts";
+import { WATCH_MANY } from "../../../src/common/wire/streams/watch-many.ts";
+import { there } from "../../kit/there.ts";
 import { samplesOf } from "./arbitraries/arbitraries.ts";
 
 const LOADED = publicServices().flatMap((service) => Object.values(serviceOf(service)));

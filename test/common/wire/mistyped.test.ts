@@ -3,19 +3,19 @@
 import { inspect } from "node:util";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { CoordinationError } from "../../src/library/client/errors.ts";
-import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
-import { type MethodCore, stubs } from "../../src/library/client/methods.ts";
-import { createTestCluster } from "../../src/testing/index.ts";
-import { encodeExactly } from "../../src/common/wire/exact-request.ts";
-import { byMethod, methodRows, type NamedRow } from "../../src/common/wire/methods.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { type MethodCore, stubs } from "../../../src/library/client/methods.ts";
+import { createTestCluster } from "../../../src/testing/index.ts";
+import { encodeExactly } from "../../../src/common/wire/exact-request.ts";
+import { byMethod, methodRows, type NamedRow } from "../../../src/common/wire/methods.ts";
 import {
   type ProtoField,
   protoMethod,
   type ProtoType,
-} from "../../src/common/wire/protobuf/schema.ts";
-import { there } from "../there.ts";
-import { processWarnings } from "../warnings.ts";
+} from "../../../src/common/wire/protobuf/schema.ts";
+import { there } from "../../kit/there.ts";
+import { processWarnings } from "../../kit/warnings.ts";
 import { samplesOf } from "./arbitraries/arbitraries.ts";
 
 type Path = readonly string[];

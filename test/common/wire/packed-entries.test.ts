@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
-import { bytesToHex, hexToBytes } from "../../src/common/base/bytes.ts";
-import type { Entry } from "../../src/directory/raft/types.ts";
-import { Fields, type InvalidArgument } from "../../src/common/wire/fields.ts";
+import type { LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
+import { bytesToHex, hexToBytes } from "../../../src/common/base/bytes.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
+import { Fields, type InvalidArgument } from "../../../src/common/wire/fields.ts";
 import {
   ENTRY_OVERHEAD_BYTES,
   ENTRY_PAYLOAD_BYTES_MAX,
@@ -11,8 +11,8 @@ import {
   PACKED_ENTRIES_BYTES_MAX,
   packedEntriesBytes,
   unpackEntries,
-} from "../../src/directory/net/wire/packed-entries.ts";
-import { logEntry } from "../kit/values.ts";
+} from "../../../src/directory/net/wire/packed-entries.ts";
+import { logEntry } from "../../kit/values.ts";
 
 const CONTEXT = { prevIndex: 9 as LogIndex, prevTerm: 2 as Term, term: 4 as Term };
 

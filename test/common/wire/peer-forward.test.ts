@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../src/common/base/brands.ts";
-import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
-import type { ForwardAnswer, ForwardFailure } from "../../src/directory/replica/ports.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { PEER_SERVICE } from "../../../src/directory/net/peer-channel.ts";
+import type { ForwardAnswer, ForwardFailure } from "../../../src/directory/replica/ports.ts";
 import type {
   ForwardReply,
   ForwardRequest,
@@ -17,7 +17,7 @@ import {
   protoToForward,
   protoToForwardAnswer,
   protoToHello,
-} from "../../src/directory/net/wire/peer-forward.ts";
+} from "../../../src/directory/net/wire/peer-forward.ts";
 
 const { Exchange, Forward } = PEER_SERVICE;
 

@@ -1,8 +1,8 @@
 /** Requests for snapshots and their chunks on the wire. */
 
 import { expect, test } from "vitest";
-import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
-import type { SnapshotChunk } from "../../src/directory/replica/ports.ts";
+import { PEER_SERVICE } from "../../../src/directory/net/peer-channel.ts";
+import type { SnapshotChunk } from "../../../src/directory/replica/ports.ts";
 import type {
   FetchSnapshotRequest,
   SnapshotChunk as ProtoChunk,
@@ -14,7 +14,7 @@ import {
   protoToFetchSnapshot,
   type RequestedSnapshot,
   SNAPSHOT_CHUNK_BYTES_MAX,
-} from "../../src/directory/net/wire/peer-snapshot.ts";
+} from "../../../src/directory/net/wire/peer-snapshot.ts";
 
 const { FetchSnapshot } = PEER_SERVICE;
 

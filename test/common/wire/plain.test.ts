@@ -1,12 +1,12 @@
 // The plain form against @grpc/proto-loader's, which is how release 0.6.0 reads and writes it.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { plainMessage } from "../../src/common/wire/protobuf/plain.ts";
+import { plainMessage } from "../../../src/common/wire/protobuf/plain.ts";
 import {
   type ProtoField,
   protoMethodsOf,
   type ProtoType,
-} from "../../src/common/wire/protobuf/schema.ts";
+} from "../../../src/common/wire/protobuf/schema.ts";
 import { messageIn, PUBLIC_PROTOS } from "./loaded.ts";
 
 const SCALARS: Record<string, fc.Arbitrary<unknown>> = {

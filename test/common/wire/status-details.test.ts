@@ -1,17 +1,17 @@
 import { Metadata, status } from "@grpc/grpc-js";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import type { Descriptor, Refusal } from "../../src/common/wire/api.ts";
-import { REASONS, type Reason, reasonRow } from "../../src/common/wire/errors.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { Descriptor, Refusal } from "../../../src/common/wire/api.ts";
+import { REASONS, type Reason, reasonRow } from "../../../src/common/wire/errors.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import {
   DETAILS_KEY,
   detailsToRefusal,
   type FailedCall,
   fromGrpcError,
   refusalToStatus,
-} from "../../src/common/wire/status-details.ts";
+} from "../../../src/common/wire/status-details.ts";
 import { descriptor } from "./arbitraries/arbitraries.ts";
 
 const ALL = Object.keys(REASONS) as Reason[];

@@ -14,7 +14,7 @@ import { isRelease, moduleOf, type Release, releasedBuild } from "../../kit/proc
 import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { DevCluster } from "../dev-cluster.ts";
 import { BASE_PORT, ONE_SERVER } from "../replicated/contents.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../replicated/nodes.ts";

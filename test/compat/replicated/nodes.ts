@@ -7,7 +7,7 @@ import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { Client, Descriptor } from "../../../src/library/client/index.ts";
 import { NodeGroup } from "../../kit/processes/nodes.ts";
 import { comesTrue, delay, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 export const KEYSPACE = "kv";
 export const NODE_IDS: readonly string[] = ["a", "b", "c"];

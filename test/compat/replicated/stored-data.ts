@@ -13,7 +13,7 @@ import { TODAY } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { NodeGroup } from "../../kit/processes/nodes.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import {
   counterNode,
   Counters,

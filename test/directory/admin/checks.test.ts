@@ -5,8 +5,8 @@ import {
   livenessChecks,
   READ_INDEX_AGE_MS_MAX,
   readinessChecks,
-} from "../../src/directory/admin/checks.ts";
-import type { GroupHealth, HealthFacts } from "../../src/directory/admin/port.ts";
+} from "../../../src/directory/admin/checks.ts";
+import type { GroupHealth, HealthFacts } from "../../../src/directory/admin/port.ts";
 import { GOOD_GROUP } from "./fake-port.ts";
 
 function group(change: Partial<GroupHealth> = {}): GroupHealth {

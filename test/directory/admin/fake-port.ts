@@ -5,7 +5,7 @@ import type {
   GroupHealth,
   HealthFacts,
   MetricsSnapshot,
-} from "../../src/directory/admin/port.ts";
+} from "../../../src/directory/admin/port.ts";
 
 export const GOOD_GROUP: GroupHealth = {
   group: 0,

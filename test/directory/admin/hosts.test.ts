@@ -1,8 +1,8 @@
 // Which Host headers pass, for a list as the configuration gives it.
 import { expect, test } from "vitest";
-import { isHostAllowed } from "../../src/directory/admin/server.ts";
-import { loadConfig, loadHttp } from "../../src/directory/server/config/load.ts";
-import { there } from "../there.ts";
+import { isHostAllowed } from "../../../src/directory/admin/server.ts";
+import { loadConfig, loadHttp } from "../../../src/directory/server/config/load.ts";
+import { there } from "../../kit/there.ts";
 
 const text = `
 server: {id: 1, dataDir: d}

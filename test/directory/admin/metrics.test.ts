@@ -1,7 +1,7 @@
 // The text of the cadastre_* series, and the histogram behind log_sync_seconds.
 import { expect, test } from "vitest";
-import { DurationHistogram } from "../../src/directory/admin/duration-histogram.ts";
-import { metricsText } from "../../src/directory/admin/metrics.ts";
+import { DurationHistogram } from "../../../src/directory/admin/duration-histogram.ts";
+import { metricsText } from "../../../src/directory/admin/metrics.ts";
 import { FakePort } from "./fake-port.ts";
 
 test("each series has help, a type, and samples with labels", () => {

@@ -1,7 +1,7 @@
 import { createHistogram } from "node:perf_hooks";
 import { Registry } from "prom-client";
 import { expect, onTestFinished, test } from "vitest";
-import { addProcessMetrics, lagSeconds } from "../../src/directory/admin/process-metrics.ts";
+import { addProcessMetrics, lagSeconds } from "../../../src/directory/admin/process-metrics.ts";
 
 test("a loop without lag shows 10 ms, and a stall comes on top of that", () => {
   const delays = createHistogram();

@@ -1,8 +1,8 @@
 // The HTTP surface over real sockets on free ports.
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { startAdminServer, type AdminServer } from "../../src/directory/admin/server.ts";
-import { ListenError } from "../../src/directory/admin/listen-error.ts";
+import { startAdminServer, type AdminServer } from "../../../src/directory/admin/server.ts";
+import { ListenError } from "../../../src/directory/admin/listen-error.ts";
 import { FakePort, GOOD_GROUP } from "./fake-port.ts";
 
 let port: FakePort;

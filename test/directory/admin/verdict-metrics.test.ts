@@ -1,7 +1,7 @@
 // The problems in /metrics, and that a scrape never waits long for other servers.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { metricsText } from "../../src/directory/admin/metrics.ts";
-import { promptVerdict } from "../../src/directory/admin/verdict-metrics.ts";
+import { metricsText } from "../../../src/directory/admin/metrics.ts";
+import { promptVerdict } from "../../../src/directory/admin/verdict-metrics.ts";
 import { FakePort } from "./fake-port.ts";
 
 const unready = { kind: "nodeUnready", severity: "warning", subject: "a", count: 2 };

@@ -1,11 +1,11 @@
 // Restores and recoveries of local data on nodes with movers (law 38), on virtual time.
 import { expect, test } from "vitest";
-import { beginGeneration } from "../../src/directory/backup/generation.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type Claim, type KeyspaceOptions, namespaceOf, receiptOf } from "../../src/index.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { beginGeneration } from "../../../src/directory/backup/generation.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type Claim, type KeyspaceOptions, namespaceOf, receiptOf } from "../../../src/index.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import { expected, give, makeAutomatic, owners, splitShard, status, STOPPED } from "./operator.ts";
 import { backupOf, diskOf, imageIn, nextOf, restore } from "./support.ts";
 

@@ -1,10 +1,10 @@
 // A virtual cluster that loses its quorum, and is recovered.
-import type { NewStore } from "../../src/directory/backup/data-dir.ts";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import type { RecoveryPlan } from "../../src/common/wire/api.ts";
-import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import type { NewStore } from "../../../src/directory/backup/data-dir.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { RecoveryPlan } from "../../../src/common/wire/api.ts";
+import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import { CALL, diskOf, untilServed } from "./support.ts";
 
 export const RECOVERY = {

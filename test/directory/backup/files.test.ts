@@ -9,23 +9,23 @@ import {
   installStagedStore,
   readLineage,
   stageStore,
-} from "../../src/directory/backup/data-dir.ts";
-import { saveBackup } from "../../src/directory/backup/file.ts";
-import { TRIAL_ID_PREFIX } from "../../src/common/base/trial-cluster.ts";
-import { beginGeneration } from "../../src/directory/backup/generation.ts";
+} from "../../../src/directory/backup/data-dir.ts";
+import { saveBackup } from "../../../src/directory/backup/file.ts";
+import { TRIAL_ID_PREFIX } from "../../../src/common/base/trial-cluster.ts";
+import { beginGeneration } from "../../../src/directory/backup/generation.ts";
 import {
   restoreBackup,
   type RestoreOptions,
   verifyBackup,
-} from "../../src/directory/backup/restore.ts";
-import type { Bytes } from "../../src/common/base/bytes.ts";
-import { failed, ok } from "../../src/common/base/result.ts";
-import { BackupSchedule } from "../../src/directory/server/features/backups/schedule.ts";
-import { systemTimers } from "../../src/directory/server/transport/system.ts";
-import { openLogStore } from "../../src/directory/storage/log/log-store.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
+} from "../../../src/directory/backup/restore.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { BackupSchedule } from "../../../src/directory/server/features/backups/schedule.ts";
+import { systemTimers } from "../../../src/directory/server/transport/system.ts";
+import { openLogStore } from "../../../src/directory/storage/log/log-store.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { backupOf, imageIn, nextOf, ONE } from "./support.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,10 +1,10 @@
 // What an operator does and sees around a restore of a virtual cluster.
-import { bytesToUtf8 } from "../../src/common/base/bytes.ts";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import type { RestoreStatus } from "../../src/common/wire/api.ts";
-import type { VirtualClusterOptions } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { RestoreStatus } from "../../../src/common/wire/api.ts";
+import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 
 export const STOPPED = { ownersStopped: true };
 

@@ -1,12 +1,12 @@
 // Recovery while some groups still have a quorum, on virtual time.
 import { expect, test } from "vitest";
-import type { FenceRecord, NewStore } from "../../src/directory/backup/data-dir.ts";
-import { BackupError } from "../../src/directory/backup/errors.ts";
-import { REVISION_INDEX_LIMIT, type ServerId } from "../../src/common/base/brands.ts";
-import type { RecoverRequest, RecoveryPlan } from "../../src/common/wire/api.ts";
-import { SHARD, VirtualCluster } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import type { FenceRecord, NewStore } from "../../../src/directory/backup/data-dir.ts";
+import { BackupError } from "../../../src/directory/backup/errors.ts";
+import { REVISION_INDEX_LIMIT, type ServerId } from "../../../src/common/base/brands.ts";
+import type { RecoverRequest, RecoveryPlan } from "../../../src/common/wire/api.ts";
+import { SHARD, VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import { RECOVERY } from "./disaster.ts";
 import { status } from "./operator.ts";
 import { backupOf, CALL, diskOf, restore, servedEpochs, untilServed } from "./support.ts";

@@ -1,8 +1,8 @@
 // Recovery from a lost quorum on virtual time, with survivors whose logs differ.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
+import { there } from "../../kit/there.ts";
 import { Disaster } from "./disaster.ts";
 import { CALL, servedEpochs } from "./support.ts";
 

@@ -1,20 +1,20 @@
 // The high-water marks that nodes report after a restore, against a model of one key at a time.
 import { expect, test } from "vitest";
-import { beginGeneration } from "../../src/directory/backup/generation.ts";
+import { beginGeneration } from "../../../src/directory/backup/generation.ts";
 import {
   type Epoch,
   type LogIndex,
   type LogTimeMs,
   REVISION_INDEX_LIMIT,
   type Term,
-} from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
-import type { Mark } from "../../src/directory/machine/past/highest-marks.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
+} from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import type { Mark } from "../../../src/directory/machine/past/highest-marks.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { restore, snapshotOf } from "../machine/snapshots.ts";
-import { there } from "../there.ts";
+import { there } from "../../kit/there.ts";
 import { backupOf, imageIn, nextOf } from "./support.ts";
 
 const KEYS = 8;

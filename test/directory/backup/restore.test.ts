@@ -1,13 +1,13 @@
 // Law 31 on virtual time: three servers, real storage nodes, and a restore under the same id.
 import { expect, test } from "vitest";
-import { REVISION_INDEX_LIMIT } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Relay } from "../../src/directory/router/relay.ts";
-import { LEASE_MS_MAX } from "../../src/common/wire/limits.ts";
-import { VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Relay } from "../../../src/directory/router/relay.ts";
+import { LEASE_MS_MAX } from "../../../src/common/wire/limits.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import {
   expected,
   give,

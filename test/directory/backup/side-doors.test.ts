@@ -1,20 +1,20 @@
 // Ways around the waits and checks of a restore or a recovery (law 31), on virtual time.
 import { afterEach, expect, test, vi } from "vitest";
-import { beginGeneration } from "../../src/directory/backup/generation.ts";
+import { beginGeneration } from "../../../src/directory/backup/generation.ts";
 import {
   type Epoch,
   type Incarnation,
   REVISION_INDEX_LIMIT,
-} from "../../src/common/base/brands.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { gateOf } from "../../src/directory/machine/shard/restore/gate.ts";
-import { requestDenial, scopeOf } from "../../src/directory/server/transport/auth/policy.ts";
-import { reportEpochs } from "../../src/common/wire/rpcs/cluster/backups.ts";
-import { Rig } from "../heartbeat/rig.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+} from "../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { gateOf } from "../../../src/directory/machine/shard/restore/gate.ts";
+import { requestDenial, scopeOf } from "../../../src/directory/server/transport/auth/policy.ts";
+import { reportEpochs } from "../../../src/common/wire/rpcs/cluster/backups.ts";
+import { Rig } from "../server/heartbeat/rig.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { latch } from "../../kit/virtual/time.ts";
+import { there } from "../../kit/there.ts";
 import { backupOf, CALL, diskOf, imageIn, nextOf, ONE, restore, servedEpochs } from "./support.ts";
 
 const STOPPED = { ownersStopped: true };

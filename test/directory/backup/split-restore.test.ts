@@ -5,11 +5,11 @@ import {
   generationOf,
   type GroupId,
   REVISION_INDEX_LIMIT,
-} from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { LEASE_MS, VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+} from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import {
   expected,
   give,

@@ -1,16 +1,16 @@
 // Backups, restores and recoveries of a virtual cluster with real storage nodes.
-import { firstStep, writeSnapshots } from "../../src/directory/backup/data-dir.ts";
-import { beginGeneration, type NewGeneration } from "../../src/directory/backup/generation.ts";
-import { type ClusterImage, imageOf, loadBackup } from "../../src/directory/backup/load.ts";
-import { REVISION_INDEX_LIMIT, type ServerId } from "../../src/common/base/brands.ts";
-import { type Bytes, concatBytes } from "../../src/common/base/bytes.ts";
-import { configurationOf } from "../../src/directory/raft/configuration.ts";
-import { replicaOf } from "../../src/directory/replica/host.ts";
-import { MemoryLogStore } from "../../src/testing/memory/memory-log-store.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
-import type { Disk, VirtualCluster } from "../kit/virtual/cluster.ts";
-import type { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { firstStep, writeSnapshots } from "../../../src/directory/backup/data-dir.ts";
+import { beginGeneration, type NewGeneration } from "../../../src/directory/backup/generation.ts";
+import { type ClusterImage, imageOf, loadBackup } from "../../../src/directory/backup/load.ts";
+import { REVISION_INDEX_LIMIT, type ServerId } from "../../../src/common/base/brands.ts";
+import { type Bytes, concatBytes } from "../../../src/common/base/bytes.ts";
+import { configurationOf } from "../../../src/directory/raft/configuration.ts";
+import { replicaOf } from "../../../src/directory/replica/host.ts";
+import { MemoryLogStore } from "../../../src/testing/memory/memory-log-store.ts";
+import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
+import type { Disk, VirtualCluster } from "../../kit/virtual/cluster.ts";
+import type { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 
 export const CALL = { timeoutMs: 5_000 };
 export const ONE = 1 as ServerId;

@@ -1,13 +1,13 @@
 // Taking backups and comparing digests on a virtual cluster that goes on working.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import {
   BACKUP_IDLE_MS,
   BACKUP_READERS_MAX,
-} from "../../src/directory/server/features/backups/readers.ts";
-import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+} from "../../../src/directory/server/features/backups/readers.ts";
+import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 import { backupOf, CALL, imageIn, ONE } from "./support.ts";
 
 /** A backup of several pages. */

@@ -1,10 +1,10 @@
 // Which copy of a span wins after a restore, and what a node reports of its copies.
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import type { Claim } from "../../src/directory/machine/shard/restore/claims.ts";
-import { ofKeyspace, verdictOf } from "../../src/directory/machine/shard/restore/verdict.ts";
-import { epochMarks } from "../../src/library/replication/epoch-marks.ts";
-import { markToClaim } from "../../src/directory/server/features/backups/epoch-reports.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { Claim } from "../../../src/directory/machine/shard/restore/claims.ts";
+import { ofKeyspace, verdictOf } from "../../../src/directory/machine/shard/restore/verdict.ts";
+import { epochMarks } from "../../../src/library/replication/epoch-marks.ts";
+import { markToClaim } from "../../../src/directory/server/features/backups/epoch-reports.ts";
 
 /** "a owner 5 4.2 @3": node, kind, epoch, and optionally position and epoch floor. */
 function claimOf(text: string): Claim {

@@ -1,17 +1,17 @@
 // The limits that all policies share.
 import { expect, test } from "vitest";
-import type { CopiedKeyspace } from "../../src/directory/balancer/view/copies.ts";
-import { Draft } from "../../src/directory/balancer/choose/draft.ts";
-import { plan } from "../../src/directory/balancer/planner.ts";
-import type { Fitness } from "../../src/directory/balancer/observe/readiness/fitness.ts";
-import type { Grant, Move, Step } from "../../src/directory/balancer/step.ts";
-import type { KeyspaceView } from "../../src/directory/balancer/view/cluster.ts";
-import { TUNING } from "../../src/directory/balancer/tuning.ts";
-import type { ViewSource } from "../../src/directory/balancer/view/read-cluster.ts";
-import { MOVE_LIMITS } from "../../src/directory/machine/shard/moves/records.ts";
-import { gateOf } from "../../src/directory/machine/shard/restore/gate.ts";
+import type { CopiedKeyspace } from "../../../src/directory/balancer/view/copies.ts";
+import { Draft } from "../../../src/directory/balancer/choose/draft.ts";
+import { plan } from "../../../src/directory/balancer/planner.ts";
+import type { Fitness } from "../../../src/directory/balancer/observe/readiness/fitness.ts";
+import type { Grant, Move, Step } from "../../../src/directory/balancer/step.ts";
+import type { KeyspaceView } from "../../../src/directory/balancer/view/cluster.ts";
+import { TUNING } from "../../../src/directory/balancer/tuning.ts";
+import type { ViewSource } from "../../../src/directory/balancer/view/read-cluster.ts";
+import { MOVE_LIMITS } from "../../../src/directory/machine/shard/moves/records.ts";
+import { gateOf } from "../../../src/directory/machine/shard/restore/gate.ts";
 import { ShardHarness } from "../machine/shard/harness.ts";
-import { there } from "../there.ts";
+import { there } from "../../kit/there.ts";
 import { Model } from "./model.ts";
 
 const A_TO_B = { fromNodeId: "a", toNodeId: "b" };

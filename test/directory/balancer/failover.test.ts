@@ -1,9 +1,9 @@
 // Which in-sync copy may take over an unowned range when stores fail or have lost their data.
 import { expect, test } from "vitest";
-import { noEligibleNodeText } from "../../src/directory/balancer/explain/range.ts";
-import { judgeUnowned } from "../../src/directory/balancer/view/rules/unowned.ts";
-import type { NodeView, RangeView } from "../../src/directory/balancer/view/cluster.ts";
-import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
+import { noEligibleNodeText } from "../../../src/directory/balancer/explain/range.ts";
+import { judgeUnowned } from "../../../src/directory/balancer/view/rules/unowned.ts";
+import type { NodeView, RangeView } from "../../../src/directory/balancer/view/cluster.ts";
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
 
 const policy = { placement: "auto", reassignAfterMs: 60_000, requiredLabels: [] } as const;
 const KEYSPACE = { name: "kv", policy, hasLocalData: true, minInSync: 2 };

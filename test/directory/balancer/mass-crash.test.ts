@@ -1,9 +1,9 @@
 // Every server judges every crash, so the loss of a whole fleet must cost one step for each node.
 
 import { expect, test, vi } from "vitest";
-import { Observations } from "../../src/directory/balancer/observe/observations.ts";
-import { RootMachine } from "../../src/directory/machine/root/machine.ts";
-import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
+import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { GROUP } from "../machine/shard/harness.ts";
 
 /** How often the runs are walked while so many nodes crash at once. */

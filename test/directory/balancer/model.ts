@@ -1,16 +1,16 @@
 // A cluster as plain data, for the planner: moves take effect at once, and time is set by the test.
-import { plan } from "../../src/directory/balancer/planner.ts";
-import { FIT } from "../../src/directory/balancer/view/rules/ready-nodes.ts";
-import type { Fitness } from "../../src/directory/balancer/observe/readiness/fitness.ts";
-import { type Grant, isGrant } from "../../src/directory/balancer/step.ts";
+import { plan } from "../../../src/directory/balancer/planner.ts";
+import { FIT } from "../../../src/directory/balancer/view/rules/ready-nodes.ts";
+import type { Fitness } from "../../../src/directory/balancer/observe/readiness/fitness.ts";
+import { type Grant, isGrant } from "../../../src/directory/balancer/step.ts";
 import type {
   ClusterView,
   KeyspaceView,
   NodeView,
   RangeView,
-} from "../../src/directory/balancer/view/cluster.ts";
-import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
-import { there } from "../there.ts";
+} from "../../../src/directory/balancer/view/cluster.ts";
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import { there } from "../../kit/there.ts";
 
 const LONG_AGO_MS = 1e6;
 

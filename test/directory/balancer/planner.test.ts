@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { explain } from "../../src/directory/balancer/explain/range.ts";
-import { Observations } from "../../src/directory/balancer/observe/observations.ts";
-import { plan } from "../../src/directory/balancer/planner.ts";
-import { TUNING } from "../../src/directory/balancer/tuning.ts";
-import type { Revision } from "../../src/common/base/brands.ts";
+import { explain } from "../../../src/directory/balancer/explain/range.ts";
+import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
+import { plan } from "../../../src/directory/balancer/planner.ts";
+import { TUNING } from "../../../src/directory/balancer/tuning.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
 import { grantsOf, Model } from "./model.ts";
-import { there } from "../there.ts";
+import { there } from "../../kit/there.ts";
 
 const named = (count: number): string[] => Array.from({ length: count }, (_, at) => `n${at}`);
 const spread = (counts: Record<string, number>): number =>

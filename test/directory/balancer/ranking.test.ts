@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Cost, isLess, Ranking } from "../../src/directory/balancer/view/ranking.ts";
-import { TUNING } from "../../src/directory/balancer/tuning.ts";
-import { there } from "../there.ts";
+import { type Cost, isLess, Ranking } from "../../../src/directory/balancer/view/ranking.ts";
+import { TUNING } from "../../../src/directory/balancer/tuning.ts";
+import { there } from "../../kit/there.ts";
 import { Model } from "./model.ts";
 
 const cost = fc.option(fc.tuple(fc.nat(2), fc.nat(2)), { nil: undefined });

@@ -1,9 +1,9 @@
 // The one rule for steps that do not help, and its count of aborted moves.
 import { expect, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { FailedMoves } from "../../src/directory/balancer/observe/failed-moves.ts";
-import { waitAfter } from "../../src/common/base/time/step-waits.ts";
-import { Setbacks } from "../../src/directory/balancer/observe/setbacks.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { FailedMoves } from "../../../src/directory/balancer/observe/failed-moves.ts";
+import { waitAfter } from "../../../src/common/base/time/step-waits.ts";
+import { Setbacks } from "../../../src/directory/balancer/observe/setbacks.ts";
 
 const HOUR = 3_600_000;
 const RANGE = { rangeId: "r", ...WHOLE_SPAN };

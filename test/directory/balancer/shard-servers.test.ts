@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { planShardMove } from "../../src/directory/server/features/shards/shard-servers.ts";
-import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import { planShardMove } from "../../../src/directory/server/features/shards/shard-servers.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
 
 const ALL = [1, 2, 3, 4, 5, 6, 7, 8, 9] as ServerId[];
 const starts = fc.array(fc.subarray(ALL, { minLength: 3, maxLength: 3 }), { maxLength: 20 });

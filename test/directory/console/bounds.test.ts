@@ -1,15 +1,15 @@
 // The console prints the bounds that the JSON API sends exactly as the CLI prints them.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import * as cli from "../../src/cli/render/keys.ts";
-import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import * as cli from "../../../src/cli/render/keys.ts";
+import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import {
   boundText,
   searchedKey,
   shortened,
   shortSpanText,
   spanText,
-} from "../../src/directory/console/model/bounds.tsx";
+} from "../../../src/directory/console/model/bounds.tsx";
 
 const keys = fc.oneof(
   fc.uint8Array({ minLength: 1, maxLength: 12 }),

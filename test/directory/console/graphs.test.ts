@@ -1,12 +1,12 @@
 // What the console's graphs measure and keep. Whatever is not known must be a gap.
 import { expect, test } from "vitest";
-import { pageClock } from "../../src/directory/console/model/clock.tsx";
+import { pageClock } from "../../../src/directory/console/model/clock.tsx";
 import {
   grantRate,
   grantReading,
   requestRate,
   unownedRanges,
-} from "../../src/directory/console/model/measures.tsx";
+} from "../../../src/directory/console/model/measures.tsx";
 import {
   currentOf,
   EMPTY_SERIES,
@@ -14,9 +14,13 @@ import {
   runsOf,
   type Series,
   withSample,
-} from "../../src/directory/console/model/series.tsx";
-import type { Keyspace, KeyspaceList, NodeHealth } from "../../src/directory/console/records.tsx";
-import { carryingRounder } from "../../src/directory/health/findings/shard-findings.ts";
+} from "../../../src/directory/console/model/series.tsx";
+import type {
+  Keyspace,
+  KeyspaceList,
+  NodeHealth,
+} from "../../../src/directory/console/records.tsx";
+import { carryingRounder } from "../../../src/directory/health/findings/shard-findings.ts";
 import { statusOf } from "./statuses.ts";
 
 function seriesOf(values: readonly (number | undefined)[]): Series {

@@ -1,10 +1,14 @@
 // What a node's page finds out about its node: the ranges, the hot keys and the events.
 import { expect, test } from "vitest";
-import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type Ask, findHoldings, RANGES_MAX } from "../../src/directory/console/model/holdings.tsx";
-import { hotKeys, joinLoads, whyNoHotKeys } from "../../src/directory/console/model/loads.tsx";
-import { concerns } from "../../src/directory/console/model/node-events.tsx";
-import type { Answer, BusyKey, Keyspace, Load } from "../../src/directory/console/records.tsx";
+import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import {
+  type Ask,
+  findHoldings,
+  RANGES_MAX,
+} from "../../../src/directory/console/model/holdings.tsx";
+import { hotKeys, joinLoads, whyNoHotKeys } from "../../../src/directory/console/model/loads.tsx";
+import { concerns } from "../../../src/directory/console/model/node-events.tsx";
+import type { Answer, BusyKey, Keyspace, Load } from "../../../src/directory/console/records.tsx";
 
 const IDLE: Load = {
   isLeader: true,

@@ -8,8 +8,8 @@ import {
   REMEMBERED_MAX,
   textToPaints,
   withPaints,
-} from "../../src/directory/console/model/paints.tsx";
-import { there } from "../there.ts";
+} from "../../../src/directory/console/model/paints.tsx";
+import { there } from "../../kit/there.ts";
 
 const NONE: Paints = new Map();
 const podNames = fc.stringMatching(/^web-7d9f8b6c5-[b-z2-9]{5}$/);

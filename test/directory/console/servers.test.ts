@@ -1,6 +1,6 @@
 // The figures on the console's page of servers.
 import { expect, test } from "vitest";
-import { serverFigures, serverState } from "../../src/directory/console/model/servers.tsx";
+import { serverFigures, serverState } from "../../../src/directory/console/model/servers.tsx";
 import { statusOf } from "./statuses.ts";
 
 const LEADER = statusOf(1, { group: 0, role: "leader" }, { role: "leader" });

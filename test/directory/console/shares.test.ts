@@ -1,8 +1,8 @@
 // The percentages of a block's owners, which add up to 100.
 import { expect, test } from "vitest";
-import { percentages } from "../../src/common/base/text/percentages.ts";
-import { ownersText } from "../../src/directory/console/model/shares.tsx";
-import type { Bucket } from "../../src/directory/console/records.tsx";
+import { percentages } from "../../../src/common/base/text/percentages.ts";
+import { ownersText } from "../../../src/directory/console/model/shares.tsx";
+import type { Bucket } from "../../../src/directory/console/records.tsx";
 
 function bucketOf(counts: readonly number[], unownedCount = 0): Bucket {
   const sampledCount = counts.reduce((sum, count) => sum + count, unownedCount);

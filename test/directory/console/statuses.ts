@@ -1,5 +1,5 @@
 // Answers of `GetStatus` as the console reads them.
-import type { Group, Status } from "../../src/directory/console/records.tsx";
+import type { Group, Status } from "../../../src/directory/console/records.tsx";
 
 export function statusOf(serverId: number, ...groups: readonly Partial<Group>[]): Status {
   const indexes = { commitIndex: "100", appliedIndex: "100", revision: "50" };

@@ -1,13 +1,13 @@
 /** For any log, every kind of watcher ends with the state that a fresh listing has (law 21). */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { matchingRecords, type WatchFilter } from "../../src/directory/fanout/filter.ts";
-import { EventHistory } from "../../src/directory/fanout/history.ts";
-import { COPY_EVENTS } from "../../src/directory/machine/shard/moves/commands.ts";
-import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
-import { toRangeRecord } from "../../src/directory/server/calls/records.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { matchingRecords, type WatchFilter } from "../../../src/directory/fanout/filter.ts";
+import { EventHistory } from "../../../src/directory/fanout/history.ts";
+import { COPY_EVENTS } from "../../../src/directory/machine/shard/moves/commands.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import { toRangeRecord } from "../../../src/directory/server/calls/records.ts";
 import { MoveHarness } from "../machine/shard/moves/harness.ts";
 import { randomStep } from "../machine/shard/moves/random-steps.ts";
 import { randomCommand } from "../machine/shard/random/random-commands.ts";

@@ -1,12 +1,12 @@
 /** The history of a shard: what is kept, where it ends, and that whole revisions are dropped. */
 
 import { expect, test } from "vitest";
-import type { Revision } from "../../src/common/base/brands.ts";
-import type { Span } from "../../src/common/base/span.ts";
-import { EventHistory } from "../../src/directory/fanout/history.ts";
-import type { ShardEvent } from "../../src/directory/machine/shard/events.ts";
-import { collectGarbage } from "../collect-garbage.ts";
-import { nextTurn } from "../kit/virtual/time.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import { EventHistory } from "../../../src/directory/fanout/history.ts";
+import type { ShardEvent } from "../../../src/directory/machine/shard/events.ts";
+import { collectGarbage } from "../../kit/collect-garbage.ts";
+import { nextTurn } from "../../kit/virtual/time.ts";
 
 function at(revision: number): Revision {
   return revision as Revision;

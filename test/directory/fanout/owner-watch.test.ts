@@ -3,17 +3,21 @@
  */
 
 import { expect, test } from "vitest";
-import type { Revision } from "../../src/common/base/brands.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { matchesRecord, type WatchFilter } from "../../src/directory/fanout/filter.ts";
-import { OwnerIndex } from "../../src/directory/fanout/owner-index.ts";
-import { WatchCursor } from "../../src/directory/fanout/watch-cursor.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { matchesRecord, type WatchFilter } from "../../../src/directory/fanout/filter.ts";
+import { OwnerIndex } from "../../../src/directory/fanout/owner-index.ts";
+import { WatchCursor } from "../../../src/directory/fanout/watch-cursor.ts";
 import {
   ListChanges,
   type ListedRows,
-} from "../../src/directory/machine/shard/ranges/store/range-list.ts";
-import type { Owner, RangeRecord, RangeStatus } from "../../src/directory/machine/shard/types.ts";
-import { there } from "../there.ts";
+} from "../../../src/directory/machine/shard/ranges/store/range-list.ts";
+import type {
+  Owner,
+  RangeRecord,
+  RangeStatus,
+} from "../../../src/directory/machine/shard/types.ts";
+import { there } from "../../kit/there.ts";
 import { ShardRun } from "./shard-run.ts";
 
 function viewOf(records: Iterable<RangeRecord>): Set<string> {

@@ -1,11 +1,11 @@
 /** Lists at an earlier revision against full copies of what was there then. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Revision } from "../../src/common/base/brands.ts";
-import { isValidSpan, type Span, spansOverlap, WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { recordsAt } from "../../src/directory/fanout/records-at.ts";
-import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import { isValidSpan, type Span, spansOverlap, WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { recordsAt } from "../../../src/directory/fanout/records-at.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { inShort, ShardRun } from "./shard-run.ts";
 
 function* presentFrom(

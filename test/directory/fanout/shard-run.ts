@@ -1,11 +1,11 @@
 /** A random life of a real shard machine with its history, and full copies of every past state. */
 
-import { bytesToHex } from "../../src/common/base/bytes.ts";
-import type { Revision } from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { matchesRecord, type WatchFilter } from "../../src/directory/fanout/filter.ts";
-import { EventHistory } from "../../src/directory/fanout/history.ts";
-import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
+import { bytesToHex } from "../../../src/common/base/bytes.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { matchesRecord, type WatchFilter } from "../../../src/directory/fanout/filter.ts";
+import { EventHistory } from "../../../src/directory/fanout/history.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { ShardHarness } from "../machine/shard/harness.ts";
 import { randomCommand } from "../machine/shard/random/random-commands.ts";
 

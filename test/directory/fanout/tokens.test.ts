@@ -1,12 +1,12 @@
 /** Resume tokens and filter fingerprints: what was altered or belongs elsewhere is found out. */
 
 import { expect, test } from "vitest";
-import { bytesToHex, concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { GroupId, Revision } from "../../src/common/base/brands.ts";
-import { crc32c } from "../../src/common/base/crc32c.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { filterFingerprint, type WatchFilter } from "../../src/directory/fanout/filter.ts";
-import { decodeToken, encodeToken, type WatchToken } from "../../src/directory/fanout/tokens.ts";
+import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
+import { crc32c } from "../../../src/common/base/crc32c.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { filterFingerprint, type WatchFilter } from "../../../src/directory/fanout/filter.ts";
+import { decodeToken, encodeToken, type WatchToken } from "../../../src/directory/fanout/tokens.ts";
 
 const TOKEN: WatchToken = {
   clusterId: "c1",

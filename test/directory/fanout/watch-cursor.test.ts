@@ -5,24 +5,24 @@
  */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { GroupId, Revision } from "../../src/common/base/brands.ts";
-import type { Prng } from "../../src/common/base/prng.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import {
   filterFingerprint,
   matchesRecord,
   type WatchFilter,
-} from "../../src/directory/fanout/filter.ts";
-import { decodeToken, encodeToken } from "../../src/directory/fanout/tokens.ts";
+} from "../../../src/directory/fanout/filter.ts";
+import { decodeToken, encodeToken } from "../../../src/directory/fanout/tokens.ts";
 import {
   type CursorFrame,
   type Snapshot,
   WatchCursor,
   type WatchCursorOptions,
-} from "../../src/directory/fanout/watch-cursor.ts";
-import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
-import { sameRecord } from "../../src/directory/machine/shard/ranges/store/statuses.ts";
+} from "../../../src/directory/fanout/watch-cursor.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import { sameRecord } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { inShort, ShardRun } from "./shard-run.ts";
 
 const ENTRIES = 170;

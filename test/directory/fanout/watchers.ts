@@ -3,33 +3,33 @@
  * lag behind by any number of entries, and can say what it knows and what a listing says it should.
  */
 
-import type { GroupId, MonotonicMs, Revision } from "../../src/common/base/brands.ts";
-import { bytesToHex, compareBytes } from "../../src/common/base/bytes.ts";
-import type { Prng } from "../../src/common/base/prng.ts";
-import { type Span, spansOverlap, WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type * as api from "../../src/common/wire/api.ts";
+import type { GroupId, MonotonicMs, Revision } from "../../../src/common/base/brands.ts";
+import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type Span, spansOverlap, WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import {
   matchingRecords,
   type Watched,
   type WatchFilter,
-} from "../../src/directory/fanout/filter.ts";
-import { type EventHistory, HISTORY } from "../../src/directory/fanout/history.ts";
-import { WatchCursor } from "../../src/directory/fanout/watch-cursor.ts";
-import type { ShardState } from "../../src/directory/machine/shard/state.ts";
-import { type Owner, sameOwner } from "../../src/directory/machine/shard/types.ts";
-import { Mirror, type Mirrored } from "../../src/directory/router/mirror.ts";
-import { toRangeRecord } from "../../src/directory/server/calls/records.ts";
-import type { ListedRange } from "../../src/directory/server/features/heartbeat/report.ts";
-import { FIRST_PAGE, Reporter } from "../../src/directory/server/features/heartbeat/reporter.ts";
-import type { View } from "../../src/directory/server/features/heartbeat/token.ts";
-import { toWatchFrame } from "../../src/directory/server/features/watch/stream.ts";
-import { changedRanges } from "../../src/library/client/routing/feed.ts";
-import { RouteMap } from "../../src/library/client/routing/map/route-map.ts";
-import { RangeTable } from "../kit/range-table.ts";
-import { FrameAssembler } from "../../src/library/client/watch/watch-assembler.ts";
-import { LeaseKeeper } from "../../src/library/fence/leases/lease.ts";
-import type { TimelessLeaseInput } from "../../src/library/fence/leases/lease-steps.ts";
-import { there } from "../there.ts";
+} from "../../../src/directory/fanout/filter.ts";
+import { type EventHistory, HISTORY } from "../../../src/directory/fanout/history.ts";
+import { WatchCursor } from "../../../src/directory/fanout/watch-cursor.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
+import { type Owner, sameOwner } from "../../../src/directory/machine/shard/types.ts";
+import { Mirror, type Mirrored } from "../../../src/directory/router/mirror.ts";
+import { toRangeRecord } from "../../../src/directory/server/calls/records.ts";
+import type { ListedRange } from "../../../src/directory/server/features/heartbeat/report.ts";
+import { FIRST_PAGE, Reporter } from "../../../src/directory/server/features/heartbeat/reporter.ts";
+import type { View } from "../../../src/directory/server/features/heartbeat/token.ts";
+import { toWatchFrame } from "../../../src/directory/server/features/watch/stream.ts";
+import { changedRanges } from "../../../src/library/client/routing/feed.ts";
+import { RouteMap } from "../../../src/library/client/routing/map/route-map.ts";
+import { RangeTable } from "../../kit/range-table.ts";
+import { FrameAssembler } from "../../../src/library/client/watch/watch-assembler.ts";
+import { LeaseKeeper } from "../../../src/library/fence/leases/lease.ts";
+import type { TimelessLeaseInput } from "../../../src/library/fence/leases/lease-steps.ts";
+import { there } from "../../kit/there.ts";
 
 export const EVERYTHING: WatchFilter = {
   keyspaceId: undefined,

@@ -1,14 +1,14 @@
 // The verdict on a cluster from what its servers answer, and from what they don't.
 import { expect, test } from "vitest";
-import type { GroupId, Revision, ServerId, Term } from "../../src/common/base/brands.ts";
+import type { GroupId, Revision, ServerId, Term } from "../../../src/common/base/brands.ts";
 import {
   clusterHealth,
   type ServerAnswer,
   unaskedAddresses,
-} from "../../src/directory/health/cluster-health.ts";
-import { isFounding } from "../../src/directory/health/no-members.ts";
-import type { GroupStatus } from "../../src/common/wire/api.ts";
-import { listedServer } from "../cli/commands/fake-directory.ts";
+} from "../../../src/directory/health/cluster-health.ts";
+import { isFounding } from "../../../src/directory/health/no-members.ts";
+import type { GroupStatus } from "../../../src/common/wire/api.ts";
+import { listedServer } from "../../cli/commands/fake-directory.ts";
 
 interface View {
   readonly role?: GroupStatus["role"];

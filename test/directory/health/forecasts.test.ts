@@ -1,15 +1,15 @@
 // The notices that name trouble before it strikes, as each of three servers lists them.
 import { expect, test } from "vitest";
-import { MIB } from "../../src/common/base/room.ts";
-import type { ResourceUsage } from "../../src/common/wire/rpcs/cluster/status.ts";
-import { IDLE_NODES, idleFindings } from "../../src/directory/health/findings/idle-nodes.ts";
-import { NODE_CERTIFICATES } from "../../src/directory/health/findings/node-certificates.ts";
+import { MIB } from "../../../src/common/base/room.ts";
+import type { ResourceUsage } from "../../../src/common/wire/rpcs/cluster/status.ts";
+import { IDLE_NODES, idleFindings } from "../../../src/directory/health/findings/idle-nodes.ts";
+import { NODE_CERTIFICATES } from "../../../src/directory/health/findings/node-certificates.ts";
 import {
   createServerCore,
   type ServerCoreOptions,
-} from "../../src/directory/server/process/server-core.ts";
-import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
+} from "../../../src/directory/server/process/server-core.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 
 /** The notices, after checking that every server lists the same ones under `healthy`. */
 async function noticesOf({ cluster }: VirtualNodes, keyspaces?: string[]): Promise<string[]> {

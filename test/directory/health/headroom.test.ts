@@ -1,11 +1,11 @@
 // Headroom for load and for data, in `status`, `node can-stop`, `top nodes` and the metrics.
 import { expect, test } from "vitest";
-import { headroomFor } from "../../src/common/base/headroom.ts";
-import { poolsOf } from "../../src/directory/health/findings/headroom/pools.ts";
-import type { JoinOptions } from "../../src/index.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
+import { headroomFor } from "../../../src/common/base/headroom.ts";
+import { poolsOf } from "../../../src/directory/health/findings/headroom/pools.ts";
+import type { JoinOptions } from "../../../src/index.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 
 const GIB = 2 ** 30;
 const LIMITED = { maxRequestsPerSecond: 100 };

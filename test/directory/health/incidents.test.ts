@@ -1,10 +1,10 @@
 // What `status` and `node list` say while storage nodes die, leave, or cannot finish a move.
 import { expect, test } from "vitest";
-import { FIRST_SHARD } from "../../src/common/base/brands.ts";
-import type { Problem } from "../../src/common/wire/api.ts";
-import { Movers } from "../cli/move/movers.ts";
-import type { Operator } from "../cli/placement/operator.ts";
-import { World } from "../kit/virtual/world.ts";
+import { FIRST_SHARD } from "../../../src/common/base/brands.ts";
+import type { Problem } from "../../../src/common/wire/api.ts";
+import { Movers } from "../../cli/move/movers.ts";
+import type { Operator } from "../../cli/placement/operator.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 async function status(operator: Operator): Promise<string[]> {
   const { problems, verdict } = await operator.json<{ verdict: string; problems: Problem[] }>(

@@ -1,15 +1,15 @@
 // Low disks of servers and storage nodes, as each of three servers reports them (law 52).
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { MIB } from "../../src/common/base/room.ts";
-import { LOW_DISKS } from "../../src/directory/health/findings/disk-findings.ts";
-import { FINDINGS } from "../../src/directory/health/findings/shard-findings.ts";
-import { createServerCore } from "../../src/directory/server/process/server-core.ts";
-import { followerAndLeader } from "../kit/virtual/calls.ts";
-import { cadastreOf, VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { DiskStore } from "../mover/room/disks.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { MIB } from "../../../src/common/base/room.ts";
+import { LOW_DISKS } from "../../../src/directory/health/findings/disk-findings.ts";
+import { FINDINGS } from "../../../src/directory/health/findings/shard-findings.ts";
+import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
+import { followerAndLeader } from "../../kit/virtual/calls.ts";
+import { cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { DiskStore } from "../../library/replication/room/disks.ts";
 
 async function summariesAt(cluster: VirtualCluster, id: ServerId): Promise<string[]> {
   const verdict = await cluster.answer(cluster.core(id).services.directory.getVerdict({}, WAIT));

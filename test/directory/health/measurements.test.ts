@@ -2,16 +2,16 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { MIB } from "../../src/common/base/room.ts";
-import { distrusted } from "../../src/directory/net/connect/handshake.ts";
-import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
-import { QuarantinedPeers } from "../../src/directory/net/connect/quarantined-peers.ts";
-import { cgroupCores, cgroupMemory } from "../../src/directory/server/process/usage/cgroup.ts";
-import { CpuUse } from "../../src/directory/server/process/usage/cpu-use.ts";
-import { heapLimit, UsageGauge } from "../../src/directory/server/process/usage/usage-gauge.ts";
-import type { Clock } from "../../src/directory/replica/ports.ts";
-import { testFolder } from "../kit/folders.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { MIB } from "../../../src/common/base/room.ts";
+import { distrusted } from "../../../src/directory/net/connect/handshake.ts";
+import { volatileStanding } from "../../../src/directory/net/connect/standing.ts";
+import { QuarantinedPeers } from "../../../src/directory/net/connect/quarantined-peers.ts";
+import { cgroupCores, cgroupMemory } from "../../../src/directory/server/process/usage/cgroup.ts";
+import { CpuUse } from "../../../src/directory/server/process/usage/cpu-use.ts";
+import { heapLimit, UsageGauge } from "../../../src/directory/server/process/usage/usage-gauge.ts";
+import type { Clock } from "../../../src/directory/replica/ports.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 function rootWith(files: Readonly<Record<string, string>>): string {
   const root = testFolder();

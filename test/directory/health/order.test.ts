@@ -4,7 +4,7 @@ import {
   headlineCause,
   type ProblemKind,
   problemsOf,
-} from "../../src/directory/health/problems.ts";
+} from "../../../src/directory/health/problems.ts";
 
 function listOf(...kinds: ProblemKind[]) {
   return problemsOf(kinds.map((kind, at) => ({ kind, subject: String(at), cause: "" })));

@@ -1,16 +1,16 @@
 // The list of problems on whole servers: every server gives the same, whatever it holds or leads.
 import { expect, test, vi } from "vitest";
-import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
-import { STOP_OBSTACLES } from "../../src/directory/server/features/moves/checks.ts";
-import { ANSWER_BYTES_MAX } from "../../src/common/wire/limits.ts";
-import { METHODS } from "../../src/common/wire/methods.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { STOP_OBSTACLES } from "../../../src/directory/server/features/moves/checks.ts";
+import { ANSWER_BYTES_MAX } from "../../../src/common/wire/limits.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { backupOf, restore } from "../backup/support.ts";
-import { followerAndLeader, freshId } from "../kit/virtual/calls.ts";
-import { VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { keyspace, splittable } from "../spans/world.ts";
-import { there } from "../there.ts";
+import { followerAndLeader, freshId } from "../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { keyspace, splittable } from "../server/spans/world.ts";
+import { there } from "../../kit/there.ts";
 
 function verdictAt(cluster: VirtualCluster, id: number, keyspaces?: string[]) {
   const caller = { identity: { role: "reader", name: "r", keyspaces }, remote: "" } as const;

@@ -1,16 +1,16 @@
 // The verdict and readiness while servers are slow or half connected, on idle virtual servers.
 import { expect, test } from "vitest";
-import { isReady } from "../../src/directory/admin/checks.ts";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { clusterStatus } from "../../src/directory/server/features/cluster/status.ts";
-import { adminPort } from "../../src/directory/server/process/admin-port.ts";
-import { createServerCore } from "../../src/directory/server/process/server-core.ts";
-import type { ApiServices } from "../../src/common/wire/api-services.ts";
-import { FakeDirectory } from "../cli/commands/fake-directory.ts";
-import { runVerb } from "../cli/commands/run-verb.ts";
-import { followerAndLeader } from "../kit/virtual/calls.ts";
-import { VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { pass } from "../kit/virtual/time.ts";
+import { isReady } from "../../../src/directory/admin/checks.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { clusterStatus } from "../../../src/directory/server/features/cluster/status.ts";
+import { adminPort } from "../../../src/directory/server/process/admin-port.ts";
+import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { FakeDirectory } from "../../cli/commands/fake-directory.ts";
+import { runVerb } from "../../cli/commands/run-verb.ts";
+import { followerAndLeader } from "../../kit/virtual/calls.ts";
+import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { pass } from "../../kit/virtual/time.ts";
 
 const [ONE, TWO, THREE] = [1, 2, 3] as unknown as [ServerId, ServerId, ServerId];
 

@@ -1,24 +1,24 @@
 // For every kind of problem: the first line of `status` fits a terminal, the remedy comes before
 // the cause, and no remedy needs a quorum that is missing.
 import { expect, test } from "vitest";
-import { textWidth } from "../../src/cli/render/table.ts";
-import { headline, statusText } from "../../src/cli/verbs/status/status-view.ts";
-import { allProblems } from "../../src/cli/verbs/status/problem-list.ts";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { ok } from "../../src/common/base/result.ts";
-import { VERDICTS } from "../../src/common/base/verdict.ts";
-import { isDistrust, STORAGE_ERROR_CODES, StorageError } from "../../src/common/disk/errors.ts";
-import type { Abstention, Problem } from "../../src/common/wire/api.ts";
-import { clusterHealth } from "../../src/directory/health/cluster-health.ts";
-import { withFeasibleRemedies } from "../../src/directory/health/feasible-remedies.ts";
-import { type Finding, PROBLEM_KINDS, problemsOf } from "../../src/directory/health/problems.ts";
-import { quarantineFinding, quarantineIn } from "../../src/directory/health/quarantine.ts";
-import { restoreFindings } from "../../src/directory/health/restore.ts";
-import { differenceWords } from "../../src/directory/health/server-list.ts";
-import { FakeDirectory, listedServer } from "../cli/commands/fake-directory.ts";
-import { runVerb } from "../cli/commands/run-verb.ts";
-import { byCode } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { textWidth } from "../../../src/cli/render/table.ts";
+import { headline, statusText } from "../../../src/cli/verbs/status/status-view.ts";
+import { allProblems } from "../../../src/cli/verbs/status/problem-list.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { VERDICTS } from "../../../src/common/base/verdict.ts";
+import { isDistrust, STORAGE_ERROR_CODES, StorageError } from "../../../src/common/disk/errors.ts";
+import type { Abstention, Problem } from "../../../src/common/wire/api.ts";
+import { clusterHealth } from "../../../src/directory/health/cluster-health.ts";
+import { withFeasibleRemedies } from "../../../src/directory/health/feasible-remedies.ts";
+import { type Finding, PROBLEM_KINDS, problemsOf } from "../../../src/directory/health/problems.ts";
+import { quarantineFinding, quarantineIn } from "../../../src/directory/health/quarantine.ts";
+import { restoreFindings } from "../../../src/directory/health/restore.ts";
+import { differenceWords } from "../../../src/directory/health/server-list.ts";
+import { FakeDirectory, listedServer } from "../../cli/commands/fake-directory.ts";
+import { runVerb } from "../../cli/commands/run-verb.ts";
+import { byCode } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 
 const STATUS = new FakeDirectory().status();
 const ANSWER = { address: "s1:1", elapsedMs: 0, error: undefined, status: STATUS };

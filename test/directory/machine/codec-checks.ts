@@ -2,9 +2,9 @@
 
 import * as fc from "fast-check";
 import { expect } from "vitest";
-import { bytesToHex, hexToBytes } from "../../src/common/base/bytes.ts";
-import { type Codec, decode, encode } from "../../src/common/base/codec.ts";
-import { Prng } from "../../src/common/base/prng.ts";
+import { bytesToHex, hexToBytes } from "../../../src/common/base/bytes.ts";
+import { type Codec, decode, encode } from "../../../src/common/base/codec.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 
 /** A value and its bytes in hex; spaces and line breaks separate fields. */
 export interface Golden<T> {

@@ -2,16 +2,16 @@
 
 import * as fc from "fast-check";
 import { expect } from "vitest";
-import { type Bytes, bytesToHex, concatBytes, hexToBytes } from "../../src/common/base/bytes.ts";
-import { encode } from "../../src/common/base/codec.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { ok, type Result } from "../../src/common/base/result.ts";
-import { Digest } from "../../src/directory/machine/common/digest.ts";
+import { type Bytes, bytesToHex, concatBytes, hexToBytes } from "../../../src/common/base/bytes.ts";
+import { encode } from "../../../src/common/base/codec.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { ok, type Result } from "../../../src/common/base/result.ts";
+import { Digest } from "../../../src/directory/machine/common/digest.ts";
 import {
   endCodec,
   PRELUDE_BYTES,
-} from "../../src/directory/machine/common/snapshot/snapshot-form.ts";
-import type { SnapshotCut, SnapshotRestore } from "../../src/directory/machine/group.ts";
+} from "../../../src/directory/machine/common/snapshot/snapshot-form.ts";
+import type { SnapshotCut, SnapshotRestore } from "../../../src/directory/machine/group.ts";
 
 interface Cuttable {
   openCut(pieceBytes?: number): SnapshotCut;

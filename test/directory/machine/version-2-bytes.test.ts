@@ -1,14 +1,14 @@
 // The stored forms of cluster version 2. A failure here means that an old log cannot be read.
 // The layout is described in shard/codec.test.ts.
 import { expect, test } from "vitest";
-import { decode, encode } from "../../src/common/base/codec.ts";
-import { RootMachine } from "../../src/directory/machine/root/machine.ts";
+import { decode, encode } from "../../../src/common/base/codec.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import { CLUSTER } from "./root/harness.ts";
 import { restore, snapshotOf } from "./snapshots.ts";
-import { there } from "../there.ts";
+import { there } from "../../kit/there.ts";
 
-import { ROOT } from "../../src/directory/machine/root/features.ts";
-import { SHARD } from "../../src/directory/machine/shard/features.ts";
+import { ROOT } from "../../../src/directory/machine/root/features.ts";
+import { SHARD } from "../../../src/directory/machine/shard/features.ts";
 
 const NODE = { nodeId: "a", incarnation: 7 };
 const LEASE = { leaseDurationMs: 3_000, renewIntervalMs: 1_000 };

@@ -2,12 +2,12 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import type { Envelope } from "../../src/directory/raft/messages.ts";
-import { BulkQueue } from "../../src/directory/net/stream/bulk-queue.ts";
-import { SendQueue } from "../../src/directory/net/stream/send-queue.ts";
-import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
-import { append, heartbeat } from "../integration/net/support.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import { BulkQueue } from "../../../src/directory/net/stream/bulk-queue.ts";
+import { SendQueue } from "../../../src/directory/net/stream/send-queue.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import { append, heartbeat } from "../../integration/net/support.ts";
 
 const KIB = 1024;
 

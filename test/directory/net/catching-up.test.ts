@@ -4,12 +4,12 @@
  */
 
 import { expect, test } from "vitest";
-import { SendQueue } from "../../src/directory/net/stream/send-queue.ts";
-import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
-import type { Output } from "../../src/directory/raft/output.ts";
-import { ENTRY_OVERHEAD_BYTES } from "../../src/directory/raft/types.ts";
-import { envelopeBytes } from "../../src/directory/net/wire/peer.ts";
-import { append } from "../integration/net/support.ts";
+import { SendQueue } from "../../../src/directory/net/stream/send-queue.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
+import { ENTRY_OVERHEAD_BYTES } from "../../../src/directory/raft/types.ts";
+import { envelopeBytes } from "../../../src/directory/net/wire/peer.ts";
+import { append } from "../../integration/net/support.ts";
 import { CheckedCore, heartbeatReply, leaderWith, replica } from "../raft/checked-core.ts";
 
 const WINDOW = 16;

@@ -1,13 +1,13 @@
-import type { PeerNetwork } from "../../src/directory/net/peer-network.ts";
-import type { ServerId } from "../../src/common/base/brands.ts";
+import type { PeerNetwork } from "../../../src/directory/net/peer-network.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import {
   type ConformanceCluster,
   type ConformanceServer,
   recordingEvents,
   REFUSE_FORWARD,
   transportConformance,
-} from "../conformance/transport.ts";
-import { closeAll, id, startServer, until } from "../integration/net/support.ts";
+} from "../../kit/conformance/transport.ts";
+import { closeAll, id, startServer, until } from "../../integration/net/support.ts";
 
 transportConformance(startCluster);
 

@@ -5,12 +5,12 @@
 
 import { Client, type ServiceError, status } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import type { LogIndex } from "../../src/common/base/brands.ts";
-import { openPeerChannel } from "../../src/directory/net/peer-channel.ts";
-import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
-import type { ForwardAnswer, ForwardCall } from "../../src/directory/replica/ports.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
+import { openPeerChannel } from "../../../src/directory/net/peer-channel.ts";
+import { channelOptions, DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import type { ForwardAnswer, ForwardCall } from "../../../src/directory/replica/ports.ts";
 import type { ForwardedCommands } from "../../src/common/wire/generated/peer.ts";
-import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
+import { PEER_PROTOCOL_VERSION } from "../../../src/directory/net/wire/peer.ts";
 import {
   closeAll,
   CLUSTER,
@@ -19,8 +19,8 @@ import {
   startPair,
   startServer,
   until,
-} from "../integration/net/support.ts";
-import { there } from "../there.ts";
+} from "../../integration/net/support.ts";
+import { there } from "../../kit/there.ts";
 
 afterEach(closeAll);
 

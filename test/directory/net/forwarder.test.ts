@@ -4,17 +4,17 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
-import type { LogIndex } from "../../src/common/base/brands.ts";
+import { PEER_PROTOCOL_VERSION } from "../../../src/directory/net/wire/peer.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
 import {
   openPeerChannel,
   PEER_SERVICE,
   type PeerChannel,
-} from "../../src/directory/net/peer-channel.ts";
-import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
-import type { ForwardAnswer, ForwardCall } from "../../src/directory/replica/ports.ts";
+} from "../../../src/directory/net/peer-channel.ts";
+import { channelOptions, DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import type { ForwardAnswer, ForwardCall } from "../../../src/directory/replica/ports.ts";
 import type { ForwardRequest } from "../../src/common/wire/generated/peer.ts";
-import { forwardToProto } from "../../src/directory/net/wire/peer-forward.ts";
+import { forwardToProto } from "../../../src/directory/net/wire/peer-forward.ts";
 import {
   closeAll,
   CLUSTER,
@@ -26,9 +26,9 @@ import {
   startProxy,
   startServer,
   until,
-} from "../integration/net/support.ts";
-import { collectGarbage } from "../collect-garbage.ts";
-import { quietWindow } from "../kit/processes/waiting.ts";
+} from "../../integration/net/support.ts";
+import { collectGarbage } from "../../kit/collect-garbage.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
 
 const proxies: Proxy[] = [];
 

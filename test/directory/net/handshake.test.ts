@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
-import { dials, refusalOf } from "../../src/directory/net/connect/handshake.ts";
-import type { PeerIds } from "../../src/directory/net/wire/peer-forward.ts";
-import { id } from "../integration/net/support.ts";
+import { PEER_PROTOCOL_VERSION } from "../../../src/directory/net/wire/peer.ts";
+import { dials, refusalOf } from "../../../src/directory/net/connect/handshake.ts";
+import type { PeerIds } from "../../../src/directory/net/wire/peer-forward.ts";
+import { id } from "../../integration/net/support.ts";
 
 const LOCAL = { self: id.server(2), clusterId: "a" };
 const IDS: PeerIds = {

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
-import { BindError, type Listener, listen } from "../../src/directory/net/connect/listener.ts";
-import { closeAll, startServer } from "../integration/net/support.ts";
+import { BindError, type Listener, listen } from "../../../src/directory/net/connect/listener.ts";
+import { closeAll, startServer } from "../../integration/net/support.ts";
 
 const listeners: Listener[] = [];
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { MonotonicMs } from "../../src/common/base/brands.ts";
-import { LogLimit } from "../../src/directory/net/log-limit.ts";
-import { recordingLogger } from "../integration/net/support.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
+import { LogLimit } from "../../../src/directory/net/log-limit.ts";
+import { recordingLogger } from "../../integration/net/support.ts";
 
 function limited(): { limit: LogLimit; clock: { nowMs: number }; lines: () => unknown[] } {
   const logger = recordingLogger();

@@ -5,9 +5,9 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import type { GroupId, LogIndex, ServerId, Term } from "../../src/common/base/brands.ts";
-import type { Standing } from "../../src/directory/net/connect/standing.ts";
-import type { Envelope } from "../../src/directory/raft/messages.ts";
+import type { GroupId, LogIndex, ServerId, Term } from "../../../src/common/base/brands.ts";
+import type { Standing } from "../../../src/directory/net/connect/standing.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
 import {
   closeAll,
   connected,
@@ -18,7 +18,7 @@ import {
   startServer,
   type TestServer,
   until,
-} from "../integration/net/support.ts";
+} from "../../integration/net/support.ts";
 
 const tuning = { backoffMsMin: 5, backoffMsMax: 10 };
 const NOWHERE = { 1: "127.0.0.1:1" };

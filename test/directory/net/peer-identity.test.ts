@@ -1,15 +1,15 @@
 // The peer port with TLS: only the certificate of server N can act as server N, as the caller of
 // each peer RPC and as the one that is called.
 import { afterAll, afterEach, expect, test } from "vitest";
-import { GrpcForwarder } from "../../src/directory/net/forward/forwarder.ts";
-import { LogLimit } from "../../src/directory/net/log-limit.ts";
-import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
-import type { NetworkContext } from "../../src/directory/net/stream/peer-link.ts";
-import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
-import type { SnapshotRequest } from "../../src/directory/replica/ports.ts";
-import { Revocations } from "../../src/common/tls/revocations.ts";
-import { TlsFiles, type TlsOptions } from "../../src/common/tls/tls-files.ts";
-import { Trust } from "../../src/common/tls/trust.ts";
+import { GrpcForwarder } from "../../../src/directory/net/forward/forwarder.ts";
+import { LogLimit } from "../../../src/directory/net/log-limit.ts";
+import { PEER_SERVICE } from "../../../src/directory/net/peer-channel.ts";
+import type { NetworkContext } from "../../../src/directory/net/stream/peer-link.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import type { SnapshotRequest } from "../../../src/directory/replica/ports.ts";
+import { Revocations } from "../../../src/common/tls/revocations.ts";
+import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import { Trust } from "../../../src/common/tls/trust.ts";
 import {
   closeAll,
   CLUSTER,
@@ -21,9 +21,9 @@ import {
   recordingLogger,
   startServer,
   until,
-} from "../integration/net/support.ts";
-import { Pki } from "../tls/pki.ts";
-import { atStage, PAIRS } from "../tls/stages.ts";
+} from "../../integration/net/support.ts";
+import { Pki } from "../../common/tls/pki.ts";
+import { atStage, PAIRS } from "../../common/tls/stages.ts";
 
 const [pki, foreign] = [await Pki.create(), await Pki.create()];
 const SNAPSHOT = {

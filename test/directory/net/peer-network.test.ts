@@ -1,12 +1,12 @@
 import { afterEach, expect, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
-import type { Revision } from "../../src/common/base/brands.ts";
-import { crc32c } from "../../src/common/base/crc32c.ts";
-import type { ServerList } from "../../src/directory/machine/root/types.ts";
-import type { Envelope } from "../../src/directory/raft/messages.ts";
-import { openPeerChannel, type PeerChannel } from "../../src/directory/net/peer-channel.ts";
-import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
+import { PEER_PROTOCOL_VERSION } from "../../../src/directory/net/wire/peer.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import { crc32c } from "../../../src/common/base/crc32c.ts";
+import type { ServerList } from "../../../src/directory/machine/root/types.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import { openPeerChannel, type PeerChannel } from "../../../src/directory/net/peer-channel.ts";
+import { channelOptions, DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
 import type { Hello, PeerFrame, PeerFrame__Output } from "../../src/common/wire/generated/peer.ts";
 import {
   append,
@@ -22,7 +22,7 @@ import {
   startServer,
   type TestServer,
   until,
-} from "../integration/net/support.ts";
+} from "../../integration/net/support.ts";
 
 const channels: PeerChannel[] = [];
 

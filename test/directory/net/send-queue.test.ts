@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import type { Envelope } from "../../src/directory/raft/messages.ts";
-import { SendQueue } from "../../src/directory/net/stream/send-queue.ts";
-import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
-import { append, heartbeat } from "../integration/net/support.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import { SendQueue } from "../../../src/directory/net/stream/send-queue.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import { append, heartbeat } from "../../integration/net/support.ts";
 
 const KIB = 1024;
 

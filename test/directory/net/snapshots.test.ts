@@ -5,10 +5,10 @@ import type {
   SnapshotFile,
   SnapshotName,
   SnapshotSource,
-} from "../../src/directory/replica/ports.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { SNAPSHOT_CHUNK_BYTES_MAX } from "../../src/directory/net/wire/peer-snapshot.ts";
+} from "../../../src/directory/replica/ports.ts";
+import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "../../../src/directory/net/wire/peer-snapshot.ts";
 import {
   collect,
   nameAt,
@@ -16,7 +16,7 @@ import {
   snapshotSourceConformance,
   type SnapshotServers,
   TWO,
-} from "../conformance/snapshot-source.ts";
+} from "../../kit/conformance/snapshot-source.ts";
 import {
   closeAll,
   closeWithin,
@@ -29,7 +29,7 @@ import {
   type TestServer,
   timedBy,
   until,
-} from "../integration/net/support.ts";
+} from "../../integration/net/support.ts";
 
 const NEVER = new AbortController().signal;
 const proxies: Proxy[] = [];

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, ServerId, Term } from "../../src/common/base/brands.ts";
+import type { GroupId, LogIndex, ServerId, Term } from "../../../src/common/base/brands.ts";
 import {
   lostSince,
   type OpenedLog,
   SeenByGroup,
-} from "../../src/directory/net/connect/standing.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { SeenAcknowledged } from "../../src/directory/net/wire/peer-forward.ts";
-import { envelope } from "../integration/net/support.ts";
+} from "../../../src/directory/net/connect/standing.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { SeenAcknowledged } from "../../../src/directory/net/wire/peer-forward.ts";
+import { envelope } from "../../integration/net/support.ts";
 
 function accepted(term: number, matchIndex: number): Message {
   const result = { kind: "accepted", matchIndex: matchIndex as LogIndex } as const;

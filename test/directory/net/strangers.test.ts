@@ -1,20 +1,20 @@
 // What a server makes of twins, copies and servers that are only listed (decision 0104).
 import { expect, test } from "vitest";
-import { PeerLocation } from "../../src/directory/net/connect/peer-location.ts";
+import { PeerLocation } from "../../../src/directory/net/connect/peer-location.ts";
 import {
   heedRefusal,
   refusalByStores,
   volatileStanding,
-} from "../../src/directory/net/connect/standing.ts";
+} from "../../../src/directory/net/connect/standing.ts";
 import {
   noteIfDisplaced,
   refusalOfCaller,
   refusalOfStranger,
-} from "../../src/directory/net/connect/strangers.ts";
+} from "../../../src/directory/net/connect/strangers.ts";
 import {
   NEW_CLUSTER_MS,
   watchWrongStarts,
-} from "../../src/directory/server/process/wrong-starts.ts";
+} from "../../../src/directory/server/process/wrong-starts.ts";
 
 /** Server 2, which knows the stores of servers 1 and 3. */
 function serverTwo(more = {}) {

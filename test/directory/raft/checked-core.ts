@@ -3,17 +3,17 @@
  * persist steps when it wants to. Also: cores in each role, and short forms of messages.
  */
 
-import { assert, defined } from "../../src/common/base/assert.ts";
-import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { RaftCore } from "../../src/directory/raft/core.ts";
-import type { Input } from "../../src/directory/raft/input.ts";
-import { checkBasic, checkStep } from "../invariants/raft.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { Output, Persist } from "../../src/directory/raft/output.ts";
-import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
-import { type Entry, LOG_START, type RaftConfig } from "../../src/directory/raft/types.ts";
-import { logEntry } from "../kit/values.ts";
+import { assert, defined } from "../../../src/common/base/assert.ts";
+import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { RaftCore } from "../../../src/directory/raft/core.ts";
+import type { Input } from "../../../src/directory/raft/input.ts";
+import { checkBasic, checkStep } from "../../sim/invariants/raft.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Output, Persist } from "../../../src/directory/raft/output.ts";
+import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
+import { type Entry, LOG_START, type RaftConfig } from "../../../src/directory/raft/types.ts";
+import { logEntry } from "../../kit/values.ts";
 import { type ConfigChanges, firstConfiguration, raftConfig } from "./raft-config.ts";
 
 export interface Start {

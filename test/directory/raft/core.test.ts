@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { LogIndex } from "../../src/common/base/brands.ts";
-import { RaftCore } from "../../src/directory/raft/core.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
+import { RaftCore } from "../../../src/directory/raft/core.ts";
 import {
   accepted,
   appendEntries,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../src/common/base/brands.ts";
-import { Durability } from "../../src/directory/raft/log/durability.ts";
-import type { Persist } from "../../src/directory/raft/output.ts";
-import { INITIAL_HARD_STATE, LOG_START } from "../../src/directory/raft/types.ts";
+import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
+import { Durability } from "../../../src/directory/raft/log/durability.ts";
+import type { Persist } from "../../../src/directory/raft/output.ts";
+import { INITIAL_HARD_STATE, LOG_START } from "../../../src/directory/raft/types.ts";
 import { replica } from "./checked-core.ts";
 import { persistOf } from "./outputs.ts";
 

@@ -1,11 +1,11 @@
 /** Idle groups: when heartbeats become fewer, what that does to timeouts, and skipped ticks. */
 
 import { expect, test } from "vitest";
-import { GUARD_MS } from "../../src/common/base/time/lease-timing.ts";
-import { ticksPerSleep } from "../../src/directory/raft/idle.ts";
-import type { Heartbeat } from "../../src/directory/raft/messages.ts";
-import type { Output } from "../../src/directory/raft/output.ts";
-import { there } from "../there.ts";
+import { GUARD_MS } from "../../../src/common/base/time/lease-timing.ts";
+import { ticksPerSleep } from "../../../src/directory/raft/idle.ts";
+import type { Heartbeat } from "../../../src/directory/raft/messages.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
+import { there } from "../../kit/there.ts";
 import {
   accepted,
   CheckedCore,

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { LogTimeMs, MonotonicMs } from "../../src/common/base/brands.ts";
-import { LogTimeClock } from "../../src/directory/raft/leader/log-time.ts";
+import type { LogTimeMs, MonotonicMs } from "../../../src/common/base/brands.ts";
+import { LogTimeClock } from "../../../src/directory/raft/leader/log-time.ts";
 import { preVoteReply, readyLeader, voteReply } from "./checked-core.ts";
 
 const TICK_MS = 50;

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
-import { RaftLog } from "../../src/directory/raft/log/log.ts";
-import { type Entry, ENTRY_OVERHEAD_BYTES, LOG_START } from "../../src/directory/raft/types.ts";
+import type { LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
+import { RaftLog } from "../../../src/directory/raft/log/log.ts";
+import { type Entry, ENTRY_OVERHEAD_BYTES, LOG_START } from "../../../src/directory/raft/types.ts";
 import { entry } from "./checked-core.ts";
 
 function logOf(terms: readonly number[]): RaftLog {

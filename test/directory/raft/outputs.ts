@@ -1,7 +1,7 @@
 /** Outputs of a core, made by hand. */
 
-import type { LogIndex, Term } from "../../src/common/base/brands.ts";
-import type { Output, Persist } from "../../src/directory/raft/output.ts";
+import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
+import type { Output, Persist } from "../../../src/directory/raft/output.ts";
 
 /** Of a step that has come to nothing. */
 export const NOTHING: Output = {

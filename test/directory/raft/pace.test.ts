@@ -1,7 +1,7 @@
 /** The waits of a replica follow what its host measures, and failed elections. */
 
 import { expect, test } from "vitest";
-import { FAST_PACE, type Pace } from "../../src/directory/raft/types.ts";
+import { FAST_PACE, type Pace } from "../../../src/directory/raft/types.ts";
 import {
   CheckedCore,
   heartbeat,

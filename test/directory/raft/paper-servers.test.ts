@@ -1,7 +1,7 @@
 /** Raft, Figure 2: the rules for servers, by role. */
 
 import { expect, test } from "vitest";
-import type { Message } from "../../src/directory/raft/messages.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
 import {
   accepted,
   appendEntries,

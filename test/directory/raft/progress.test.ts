@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
-import { Progress, type ProgressMode } from "../../src/directory/raft/leader/progress.ts";
-import type { SnapshotPoint } from "../../src/directory/raft/types.ts";
+import type { LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
+import { Progress, type ProgressMode } from "../../../src/directory/raft/leader/progress.ts";
+import type { SnapshotPoint } from "../../../src/directory/raft/types.ts";
 import { firstConfiguration } from "./raft-config.ts";
 import { replica } from "./checked-core.ts";
 

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { LogIndex, ReplicaId } from "../../src/common/base/brands.ts";
-import { type Configuration, NO_CONFIGURATION } from "../../src/directory/raft/configuration.ts";
-import { isQuorum, quorumIndex, quorumSize } from "../../src/directory/raft/quorum.ts";
+import type { LogIndex, ReplicaId } from "../../../src/common/base/brands.ts";
+import { type Configuration, NO_CONFIGURATION } from "../../../src/directory/raft/configuration.ts";
+import { isQuorum, quorumIndex, quorumSize } from "../../../src/directory/raft/quorum.ts";
 
 test("a quorum is more than half of the voters", () => {
   const sizes = [1, 2, 3, 4, 5, 6, 7].map((voters) => quorumSize(voters));

@@ -1,8 +1,8 @@
 /** What raft tests start from: three voters, heartbeats each tick. */
 
-import type { GroupId, ReplicaId } from "../../src/common/base/brands.ts";
-import { type Configuration, configurationOf } from "../../src/directory/raft/configuration.ts";
-import type { RaftConfig } from "../../src/directory/raft/types.ts";
+import type { GroupId, ReplicaId } from "../../../src/common/base/brands.ts";
+import { type Configuration, configurationOf } from "../../../src/directory/raft/configuration.ts";
+import type { RaftConfig } from "../../../src/directory/raft/types.ts";
 
 export interface ConfigChanges extends Partial<RaftConfig> {
   readonly voters?: readonly ReplicaId[];

@@ -1,8 +1,8 @@
 /** Lease reads (Ongaro §6.4.1; R30, R31). Here the clock moves only when a test moves it. */
 
 import { expect, test } from "vitest";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { Output } from "../../src/directory/raft/output.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
 import {
   accepted,
   CheckedCore,

@@ -1,33 +1,33 @@
 /**
- * Runs the scenario scripts of test/scenarios: see the README there for the commands.
+ * Runs the scenario scripts of test/directory/raft/scenarios: see the README there for the commands.
  *
  * Messages wait on their link, persist steps on their disk, until the script moves them, so each
  * interleaving is spelt out. A script gives the trace that it expects below each command. All
  * invariants, of replicas and of the group, are checked after every step.
  */
 
-import { assert, defined } from "../../src/common/base/assert.ts";
-import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { assert, defined } from "../../../src/common/base/assert.ts";
+import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import {
   type Configuration,
   configurationOf,
   NO_CONFIGURATION,
-} from "../../src/directory/raft/configuration.ts";
-import { RaftCore } from "../../src/directory/raft/core.ts";
-import type { Input } from "../../src/directory/raft/input.ts";
-import { checkStep } from "../invariants/raft.ts";
-import type { Output } from "../../src/directory/raft/output.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
+} from "../../../src/directory/raft/configuration.ts";
+import { RaftCore } from "../../../src/directory/raft/core.ts";
+import type { Input } from "../../../src/directory/raft/input.ts";
+import { checkStep } from "../../sim/invariants/raft.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
 import {
   type Entry,
   LOG_START,
   type RaftConfig,
   type SnapshotPoint,
-} from "../../src/directory/raft/types.ts";
-import { RaftCheckers } from "../sim/raft/raft-checkers.ts";
-import { SimDisk } from "../sim/raft/raft-disk.ts";
-import { logEntry } from "../kit/values.ts";
+} from "../../../src/directory/raft/types.ts";
+import { RaftCheckers } from "../../sim/raft/raft-checkers.ts";
+import { SimDisk } from "../../sim/raft/raft-disk.ts";
+import { logEntry } from "../../kit/values.ts";
 import type { Given } from "./checked-core.ts";
 import { raftConfig } from "./raft-config.ts";
 import { configurationToText, messageToText, outputToText } from "./step-text.ts";

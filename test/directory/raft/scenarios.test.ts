@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ScenarioRunner } from "./scenario-runner.ts";
 
-const folder = new URL("../scenarios/", import.meta.url);
+const folder = new URL("./scenarios/", import.meta.url);
 
 /** The script with the trace that really came: equal to the script when all is as expected. */
 function rerun(script: string): string {

@@ -2,12 +2,12 @@
  * Inputs and outputs of a core in words, one line a fact: for scenario traces and failure reports.
  */
 
-import type { ReplicaId } from "../../src/common/base/brands.ts";
-import type { Configuration, MembershipChange } from "../../src/directory/raft/configuration.ts";
-import type { Input } from "../../src/directory/raft/input.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { Output, Transition } from "../../src/directory/raft/output.ts";
-import type { Entry, LogPosition } from "../../src/directory/raft/types.ts";
+import type { ReplicaId } from "../../../src/common/base/brands.ts";
+import type { Configuration, MembershipChange } from "../../../src/directory/raft/configuration.ts";
+import type { Input } from "../../../src/directory/raft/input.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Output, Transition } from "../../../src/directory/raft/output.ts";
+import type { Entry, LogPosition } from "../../../src/directory/raft/types.ts";
 
 export function inputToText(input: Input): string {
   switch (input.kind) {

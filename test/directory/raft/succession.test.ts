@@ -1,7 +1,7 @@
 /** Which entry opens the term of a replica that was told to stand (R25). */
 
 import { expect, test } from "vitest";
-import type { Term } from "../../src/common/base/brands.ts";
+import type { Term } from "../../../src/common/base/brands.ts";
 import { CheckedCore, heartbeat, preVoteReply, voteReply } from "./checked-core.ts";
 
 /** A candidate of term 2. */

@@ -1,9 +1,9 @@
 /** Three hosts: they elect, replicate, restart from their disks, and agree on every entry. */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../src/common/base/prng.ts";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import type { SubmitOutcome } from "../../src/directory/replica/requests/group-access.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { SubmitOutcome } from "../../../src/directory/replica/requests/group-access.ts";
 import { Cluster, type CountingServer, type Disk, SERVERS } from "./cluster.ts";
 import { GROUP, watchOutcome } from "./lone-replica.ts";
 import { add, type CountAnswer } from "./counting-machine.ts";

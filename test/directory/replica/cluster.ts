@@ -1,22 +1,29 @@
 /** Three hosts of one group on a memory network, their disks a millisecond slow. */
 
-import { configurationOf } from "../../src/directory/raft/configuration.ts";
-import type { MonotonicMs, ServerId } from "../../src/common/base/brands.ts";
-import { GroupAccess } from "../../src/directory/replica/requests/group-access.ts";
-import { replicaOf, ReplicaHost, serverOf } from "../../src/directory/replica/host.ts";
-import type { ForwardAnswer, ForwardCall, Forwarder } from "../../src/directory/replica/ports.ts";
-import { Replica } from "../../src/directory/replica/replica.ts";
-import { startTicker, type Ticker } from "../../src/directory/replica/ticker.ts";
-import { ApplySlices } from "../../src/directory/replica/apply/apply-slices.ts";
-import { Turns } from "../../src/directory/replica/snapshots/turns.ts";
-import { MemoryLogStore, type MemoryReplica } from "../../src/testing/memory/memory-log-store.ts";
+import { configurationOf } from "../../../src/directory/raft/configuration.ts";
+import type { MonotonicMs, ServerId } from "../../../src/common/base/brands.ts";
+import { GroupAccess } from "../../../src/directory/replica/requests/group-access.ts";
+import { replicaOf, ReplicaHost, serverOf } from "../../../src/directory/replica/host.ts";
+import type {
+  ForwardAnswer,
+  ForwardCall,
+  Forwarder,
+} from "../../../src/directory/replica/ports.ts";
+import { Replica } from "../../../src/directory/replica/replica.ts";
+import { startTicker, type Ticker } from "../../../src/directory/replica/ticker.ts";
+import { ApplySlices } from "../../../src/directory/replica/apply/apply-slices.ts";
+import { Turns } from "../../../src/directory/replica/snapshots/turns.ts";
+import {
+  MemoryLogStore,
+  type MemoryReplica,
+} from "../../../src/testing/memory/memory-log-store.ts";
 import {
   MemorySnapshotNetwork,
   MemorySnapshotStore,
-} from "../../src/testing/memory/memory-snapshots.ts";
-import { MemoryNetwork } from "../../src/testing/memory/memory-transport.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { QUIET } from "../kit/values.ts";
+} from "../../../src/testing/memory/memory-snapshots.ts";
+import { MemoryNetwork } from "../../../src/testing/memory/memory-transport.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { QUIET } from "../../kit/values.ts";
 import { type CountAnswer, CountingMachine, type CountRequest } from "./counting-machine.ts";
 import { GROUP, RAFT, TICK_MS } from "./lone-replica.ts";
 

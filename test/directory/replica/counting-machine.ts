@@ -6,8 +6,8 @@ import {
   type LogTimeMs,
   type Revision,
   revisionOf,
-} from "../../src/common/base/brands.ts";
-import { type Bytes, concatBytes } from "../../src/common/base/bytes.ts";
+} from "../../../src/common/base/brands.ts";
+import { type Bytes, concatBytes } from "../../../src/common/base/bytes.ts";
 import {
   brandedUint,
   type Codec,
@@ -19,16 +19,16 @@ import {
   text,
   uint,
   union,
-} from "../../src/common/base/codec.ts";
-import { crc32c } from "../../src/common/base/crc32c.ts";
-import { failed, ok, type Result } from "../../src/common/base/result.ts";
+} from "../../../src/common/base/codec.ts";
+import { crc32c } from "../../../src/common/base/crc32c.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
 import type {
   AppliedEntry,
   EntryMeta,
   GroupMachine,
   SnapshotCut,
   SnapshotRestore,
-} from "../../src/directory/machine/group.ts";
+} from "../../../src/directory/machine/group.ts";
 
 export type CountRequest =
   | { readonly kind: "add"; readonly amount: number }

@@ -3,7 +3,7 @@
 import type {
   MemorySnapshotStore,
   SnapshotOperation,
-} from "../../src/testing/memory/memory-snapshots.ts";
+} from "../../../src/testing/memory/memory-snapshots.ts";
 
 /** Holds operations of one kind until they are let go, and counts them. */
 export class Gate {

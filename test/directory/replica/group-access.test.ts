@@ -1,8 +1,12 @@
 /** Submitting: repeated while certainly without effect, handed to the caller when unknown. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, ServerId } from "../../src/common/base/brands.ts";
-import type { ForwardAnswer, ForwardCall, Forwarder } from "../../src/directory/replica/ports.ts";
+import type { LogIndex, ServerId } from "../../../src/common/base/brands.ts";
+import type {
+  ForwardAnswer,
+  ForwardCall,
+  Forwarder,
+} from "../../../src/directory/replica/ports.ts";
 import { accessOf } from "./cluster.ts";
 import { add } from "./counting-machine.ts";
 import { entry, LoneReplica, watchOutcome } from "./lone-replica.ts";

@@ -1,15 +1,15 @@
 /** A server's replicas: what is not from or to the replica that it names never reaches raft. */
 
 import { expect, test } from "vitest";
-import type { GroupId, ReplicaId, ServerId, Term } from "../../src/common/base/brands.ts";
-import type { Envelope, Message } from "../../src/directory/raft/messages.ts";
+import type { GroupId, ReplicaId, ServerId, Term } from "../../../src/common/base/brands.ts";
+import type { Envelope, Message } from "../../../src/directory/raft/messages.ts";
 import {
   type HostedReplica,
   ReplicaHost,
   replicaOf,
   serverOf,
-} from "../../src/directory/replica/host.ts";
-import { QUIET } from "../kit/values.ts";
+} from "../../../src/directory/replica/host.ts";
+import { QUIET } from "../../kit/values.ts";
 import { add } from "./counting-machine.ts";
 import { LoneReplica, TICK_MS, watchOutcome } from "./lone-replica.ts";
 

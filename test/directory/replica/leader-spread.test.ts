@@ -5,8 +5,8 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
-import { planTransfer, type SpreadView } from "../../src/directory/replica/leader-spread.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { planTransfer, type SpreadView } from "../../../src/directory/replica/leader-spread.ts";
 
 const SETTLE_MS = 10_000;
 

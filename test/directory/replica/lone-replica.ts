@@ -1,24 +1,24 @@
 /** One replica of three whose peers are the test: it sees all messages and sends what it likes. */
 
-import type { GroupId, MonotonicMs, ReplicaId, Term } from "../../src/common/base/brands.ts";
-import { configurationOf } from "../../src/directory/raft/configuration.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { Transition } from "../../src/directory/raft/output.ts";
-import type { Entry } from "../../src/directory/raft/types.ts";
-import { ApplySlices } from "../../src/directory/replica/apply/apply-slices.ts";
-import { serverOf } from "../../src/directory/replica/host.ts";
-import type { LoadedReplica, Timers } from "../../src/directory/replica/ports.ts";
-import { Replica } from "../../src/directory/replica/replica.ts";
-import type { ReplicaOptions } from "../../src/directory/replica/replica-options.ts";
-import { Turns } from "../../src/directory/replica/snapshots/turns.ts";
-import { MemoryLogStore } from "../../src/testing/memory/memory-log-store.ts";
+import type { GroupId, MonotonicMs, ReplicaId, Term } from "../../../src/common/base/brands.ts";
+import { configurationOf } from "../../../src/directory/raft/configuration.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Transition } from "../../../src/directory/raft/output.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
+import { ApplySlices } from "../../../src/directory/replica/apply/apply-slices.ts";
+import { serverOf } from "../../../src/directory/replica/host.ts";
+import type { LoadedReplica, Timers } from "../../../src/directory/replica/ports.ts";
+import { Replica } from "../../../src/directory/replica/replica.ts";
+import type { ReplicaOptions } from "../../../src/directory/replica/replica-options.ts";
+import { Turns } from "../../../src/directory/replica/snapshots/turns.ts";
+import { MemoryLogStore } from "../../../src/testing/memory/memory-log-store.ts";
 import {
   MemorySnapshotNetwork,
   MemorySnapshotStore,
   type SnapshotOperation,
-} from "../../src/testing/memory/memory-snapshots.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { appendOf, type AppendPlace, logEntry, QUIET } from "../kit/values.ts";
+} from "../../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { appendOf, type AppendPlace, logEntry, QUIET } from "../../kit/values.ts";
 import { add, type CountAnswer, CountingMachine, type CountRequest } from "./counting-machine.ts";
 import { Gate } from "./gate.ts";
 

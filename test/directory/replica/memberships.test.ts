@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import type { LogIndex, MonotonicMs, ReplicaId } from "../../src/common/base/brands.ts";
-import { changed, configurationOf } from "../../src/directory/raft/configuration.ts";
+import type { LogIndex, MonotonicMs, ReplicaId } from "../../../src/common/base/brands.ts";
+import { changed, configurationOf } from "../../../src/directory/raft/configuration.ts";
 import {
   Memberships,
   type MembershipOutcome,
-} from "../../src/directory/replica/requests/memberships.ts";
+} from "../../../src/directory/replica/requests/memberships.ts";
 
 const ids = (...list: number[]): ReplicaId[] => list.map((id) => id as ReplicaId);
 

@@ -1,11 +1,11 @@
 /** The order of durability: what depends on a write never leaves before it. */
 
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, ReplicaId, Term } from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import type { Outbound } from "../../src/directory/raft/output.ts";
-import { OutputQueue } from "../../src/directory/replica/output-queue.ts";
-import type { DurableStep } from "../../src/directory/replica/ports.ts";
+import type { GroupId, LogIndex, ReplicaId, Term } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { Outbound } from "../../../src/directory/raft/output.ts";
+import { OutputQueue } from "../../../src/directory/replica/output-queue.ts";
+import type { DurableStep } from "../../../src/directory/replica/ports.ts";
 import { NOTHING, persistOf } from "../raft/outputs.ts";
 
 /** A message that names what it depends on. */

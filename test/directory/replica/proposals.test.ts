@@ -4,14 +4,14 @@
  */
 
 import { expect, test } from "vitest";
-import type { LogIndex, MonotonicMs, Term } from "../../src/common/base/brands.ts";
+import type { LogIndex, MonotonicMs, Term } from "../../../src/common/base/brands.ts";
 import {
   type Manner,
   Proposals,
   QUEUED_PROPOSALS_MAX,
   WINDOW_BYTES,
   WINDOW_ENTRIES,
-} from "../../src/directory/replica/requests/proposals.ts";
+} from "../../../src/directory/replica/requests/proposals.ts";
 
 type Options = Manner & { readonly deadlineMs?: number; readonly bytes?: number };
 

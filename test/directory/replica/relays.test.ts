@@ -1,8 +1,8 @@
 /** Through whom a request goes when its leader is out of reach. */
 
 import { expect, test } from "vitest";
-import type { MonotonicMs, ServerId } from "../../src/common/base/brands.ts";
-import { Relays } from "../../src/directory/replica/requests/relays.ts";
+import type { MonotonicMs, ServerId } from "../../../src/common/base/brands.ts";
+import { Relays } from "../../../src/directory/replica/requests/relays.ts";
 
 const [TWO, THREE] = [2 as ServerId, 3 as ServerId];
 

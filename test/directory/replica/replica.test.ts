@@ -1,9 +1,9 @@
 /** The host of a replica: durability before words, one answer for each who waits, and the end. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../src/common/base/brands.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import { appendOf } from "../kit/values.ts";
+import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import { appendOf } from "../../kit/values.ts";
 import { add } from "./counting-machine.ts";
 import {
   addBytes,

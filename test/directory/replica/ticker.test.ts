@@ -1,9 +1,9 @@
 /** Ticks: a beat that is kept, a stall that counts once, and sockets that are read before. */
 
 import { expect, test } from "vitest";
-import type { Timers } from "../../src/directory/replica/ports.ts";
-import { startTicker } from "../../src/directory/replica/ticker.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import type { Timers } from "../../../src/directory/replica/ports.ts";
+import { startTicker } from "../../../src/directory/replica/ticker.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 function beat(tickMs = 100): { clock: VirtualClock; ticks: number[]; stop: () => void } {
   const clock = new VirtualClock();

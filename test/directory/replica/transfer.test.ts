@@ -1,7 +1,7 @@
 /** Leadership is moved from one server to another while requests come in (Ongaro §3.10). */
 
 import { expect, test } from "vitest";
-import { replicaOf } from "../../src/directory/replica/host.ts";
+import { replicaOf } from "../../../src/directory/replica/host.ts";
 import { Cluster, type CountingServer } from "./cluster.ts";
 import { add } from "./counting-machine.ts";
 import { watchOutcome } from "./lone-replica.ts";

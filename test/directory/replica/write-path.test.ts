@@ -1,13 +1,13 @@
 /** What a write costs and waits for between a replica's ports. */
 
 import { expect, test } from "vitest";
-import type { LogIndex } from "../../src/common/base/brands.ts";
-import type { ForwardAnswer } from "../../src/directory/replica/ports.ts";
-import { OLD_LEADER_GRACE_MS } from "../../src/directory/replica/requests/group-access.ts";
-import { appendOf } from "../kit/values.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
+import type { ForwardAnswer } from "../../../src/directory/replica/ports.ts";
+import { OLD_LEADER_GRACE_MS } from "../../../src/directory/replica/requests/group-access.ts";
+import { appendOf } from "../../kit/values.ts";
 import { accessOf } from "./cluster.ts";
 import { add } from "./counting-machine.ts";
-import { serverOf } from "../../src/directory/replica/host.ts";
+import { serverOf } from "../../../src/directory/replica/host.ts";
 import {
   addBytes,
   entry,

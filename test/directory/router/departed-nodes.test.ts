@@ -1,9 +1,9 @@
 // Route caches and routers drop the addresses of removed nodes, and of no others (law 45).
 import { expect, test } from "vitest";
-import { configOf, VirtualCluster } from "../kit/virtual/cluster.ts";
-import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { bytesToSavedMap } from "../../src/library/client/routing/map/saved-map.ts";
+import { configOf, VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { routerOver, VirtualClients } from "../../kit/virtual/clients.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { bytesToSavedMap } from "../../../src/library/client/routing/map/saved-map.ts";
 
 test("a cache and a router forget removed nodes, and keep one that has no range", async () => {
   const { raft } = configOf(1 as never, [], 1_000);

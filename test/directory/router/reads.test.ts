@@ -1,13 +1,13 @@
 /** Reads through routers before whole servers, by real clients, which hold them to law 19. */
 
 import { expect, test } from "vitest";
-import type { Client } from "../../src/library/client/client.ts";
-import type { Attempt } from "../../src/library/client/errors.ts";
-import { takeSeat } from "../../src/library/fence/index.ts";
-import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS } from "../../src/directory/router/relay.ts";
-import { routerSurface } from "../../src/directory/router/surface.ts";
-import type { ReadOptions } from "../../src/common/wire/api.ts";
-import { MemoryEpochs } from "../fence/support.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { Attempt } from "../../../src/library/client/errors.ts";
+import { takeSeat } from "../../../src/library/fence/index.ts";
+import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS } from "../../../src/directory/router/relay.ts";
+import { routerSurface } from "../../../src/directory/router/surface.ts";
+import type { ReadOptions } from "../../../src/common/wire/api.ts";
+import { MemoryEpochs } from "../../library/fence/support.ts";
 import {
   addHashKeyspace,
   addKeyspace,
@@ -18,10 +18,10 @@ import {
   list,
   LOCAL,
   register,
-} from "../kit/virtual/calls.ts";
-import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { pass } from "../kit/virtual/time.ts";
+} from "../../kit/virtual/calls.ts";
+import { routerOver, VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { pass } from "../../kit/virtual/time.ts";
 
 const BATCH = { keyspace: "demo", keys: ["z", "a", "h", "b"].map((key) => Buffer.from(key)) };
 const MAX_STALENESS_MS = 3_000;

@@ -2,19 +2,19 @@
 
 import { PassThrough } from "node:stream";
 import { expect, test, vi } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { CoordinationError } from "../../src/library/client/errors.ts";
-import type { Timers } from "../../src/library/client/ports.ts";
-import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/directory/router/relay.ts";
-import { PROGRESS_MS } from "../../src/directory/server/features/watch/stream.ts";
-import type { WatchRequest } from "../../src/common/wire/api.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import { addKeyspace, clusterWith, grant, join } from "../kit/virtual/calls.ts";
-import { VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { Timers } from "../../../src/library/client/ports.ts";
+import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../../src/directory/router/relay.ts";
+import { PROGRESS_MS } from "../../../src/directory/server/features/watch/stream.ts";
+import type { WatchRequest } from "../../../src/common/wire/api.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import { addKeyspace, clusterWith, grant, join } from "../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { endOf, open, pull } from "../server/watch/watch-table.ts";
-import { watchRequest } from "../kit/values.ts";
+import { watchRequest } from "../../kit/values.ts";
 
 /** A server ends its watches so long after it last heard a quorum. */
 const SERVER_CUT_OFF_MS = 3_000;

@@ -1,13 +1,13 @@
 /** Reads, watches and route caches over three metadata shards, at servers and through a router. */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { WatchFrame } from "../../src/common/wire/api.ts";
-import { clusterWith, SETTINGS } from "../kit/virtual/calls.ts";
-import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { watchRequest } from "../kit/values.ts";
+import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { WatchFrame } from "../../../src/common/wire/api.ts";
+import { clusterWith, SETTINGS } from "../../kit/virtual/calls.ts";
+import { routerOver, VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { watchRequest } from "../../kit/values.ts";
 
 const key = utf8ToBytes("k");
 

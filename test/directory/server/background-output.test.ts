@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync, readSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { BackgroundOutput } from "../../src/directory/server/process/background-output.ts";
-import { testFolder } from "../kit/folders.ts";
+import { BackgroundOutput } from "../../../src/directory/server/process/background-output.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,16 +1,16 @@
 // What a server knows of the others stays small, however many come and go.
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../src/common/base/brands.ts";
-import { encode } from "../../src/common/base/codec.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { encode } from "../../../src/common/base/codec.ts";
 import {
   type ServerEntry,
   type ServerList,
   serverListCodec,
-} from "../../src/directory/machine/root/types.ts";
-import { ClusterServers } from "../../src/directory/server/groups/cluster-servers.ts";
+} from "../../../src/directory/machine/root/types.ts";
+import { ClusterServers } from "../../../src/directory/server/groups/cluster-servers.ts";
 import type { Hello__Output } from "../../src/common/wire/generated/peer.ts";
-import { protoToHello } from "../../src/directory/net/wire/peer-forward.ts";
-import { configOf } from "../kit/virtual/cluster.ts";
+import { protoToHello } from "../../../src/directory/net/wire/peer-forward.ts";
+import { configOf } from "../../kit/virtual/cluster.ts";
 
 const BORN = [1, 2, 3] as ServerId[];
 

@@ -1,8 +1,8 @@
 import { EventEmitter } from "node:events";
 import { expect, test } from "vitest";
-import type { MonotonicMs } from "../../src/common/base/brands.ts";
-import { ConnectionLimit } from "../../src/directory/server/transport/connection-limit.ts";
-import { connectionCounts } from "../../src/directory/server/transport/descriptor-limit.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
+import { ConnectionLimit } from "../../../src/directory/server/transport/connection-limit.ts";
+import { connectionCounts } from "../../../src/directory/server/transport/descriptor-limit.ts";
 
 class FakeSocket extends EventEmitter {
   isClosed = false;

@@ -1,18 +1,18 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { CONFIG_DEFAULTS, type ServerConfig } from "../../src/directory/server/config/schema.ts";
+import { CONFIG_DEFAULTS, type ServerConfig } from "../../../src/directory/server/config/schema.ts";
 import {
   openDataStore,
   type OpenedDataStore,
-} from "../../src/directory/server/process/data-store.ts";
-import { writeDisowned } from "../../src/directory/storage/data-dir.ts";
-import { isDistrust } from "../../src/common/disk/errors.ts";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
-import { hardStateOf, pointOf, positionOf, stepOf } from "../conformance/log-steps.ts";
-import { recordingLogger } from "../integration/net/support.ts";
+} from "../../../src/directory/server/process/data-store.ts";
+import { writeDisowned } from "../../../src/directory/storage/data-dir.ts";
+import { isDistrust } from "../../../src/common/disk/errors.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { hardStateOf, pointOf, positionOf, stepOf } from "../../kit/conformance/log-steps.ts";
+import { recordingLogger } from "../../integration/net/support.ts";
 import { storageErrorOf, submitAndWait } from "../storage/level-harness.ts";
-import { testFolder } from "../kit/folders.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 function configOf(dataDir: string): ServerConfig {
   const servers = [1, 2, 3].map((id) => ({ id }));

@@ -5,8 +5,8 @@ import {
   type Duty,
   DutyRunner,
   type Schedule,
-} from "../../src/directory/server/groups/duty-runner.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+} from "../../../src/directory/server/groups/duty-runner.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 /** Work on the subject "slow" takes 250 ms, and a tick comes every 50 ms. */
 function start(subjects: string[], settings: Partial<Duty<string>>) {

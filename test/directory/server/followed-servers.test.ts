@@ -1,11 +1,11 @@
 // Whom a server talks to follows the root's list, and is kept for its next process.
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../src/common/base/brands.ts";
-import type { ServerEntry, ServerList } from "../../src/directory/machine/root/types.ts";
-import { ClusterServers } from "../../src/directory/server/groups/cluster-servers.ts";
-import { followServers } from "../../src/directory/server/process/followed-servers.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { configOf } from "../kit/virtual/cluster.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import type { ServerEntry, ServerList } from "../../../src/directory/machine/root/types.ts";
+import { ClusterServers } from "../../../src/directory/server/groups/cluster-servers.ts";
+import { followServers } from "../../../src/directory/server/process/followed-servers.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { configOf } from "../../kit/virtual/cluster.ts";
 
 const FAREWELL_MS = 1_000;
 const IDS = [1, 2, 3] as ServerId[];

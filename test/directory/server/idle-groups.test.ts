@@ -4,23 +4,23 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
-import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
-import { createPeerNetwork, type PeerNetwork } from "../../src/directory/net/peer-network.ts";
-import type { PeerStats } from "../../src/directory/net/stream/peer-link.ts";
-import { configurationOf } from "../../src/directory/raft/configuration.ts";
-import { replicaOf } from "../../src/directory/replica/host.ts";
-import type { LogStore } from "../../src/directory/replica/ports.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { volatileStanding } from "../../../src/directory/net/connect/standing.ts";
+import { createPeerNetwork, type PeerNetwork } from "../../../src/directory/net/peer-network.ts";
+import type { PeerStats } from "../../../src/directory/net/stream/peer-link.ts";
+import { configurationOf } from "../../../src/directory/raft/configuration.ts";
+import { replicaOf } from "../../../src/directory/replica/host.ts";
+import type { LogStore } from "../../../src/directory/replica/ports.ts";
 import {
   createServerCore,
   type ServerCore,
-} from "../../src/directory/server/process/server-core.ts";
-import { systemClock, systemTimers } from "../../src/directory/server/transport/system.ts";
-import { MemoryLogStore } from "../../src/testing/memory/memory-log-store.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
-import { configOf } from "../kit/virtual/cluster.ts";
-import { NOT_LEADER, peerList, until } from "../integration/net/support.ts";
-import { QUIET } from "../kit/values.ts";
+} from "../../../src/directory/server/process/server-core.ts";
+import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
+import { MemoryLogStore } from "../../../src/testing/memory/memory-log-store.ts";
+import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
+import { configOf } from "../../kit/virtual/cluster.ts";
+import { NOT_LEADER, peerList, until } from "../../integration/net/support.ts";
+import { QUIET } from "../../kit/values.ts";
 
 const GROUPS = 64;
 const SERVERS = [1, 2] as ServerId[];

@@ -4,19 +4,19 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, ReplicaId, ServerId } from "../../src/common/base/brands.ts";
-import { HANDED_OVER_HOLD_MS } from "../../src/directory/replica/leader-spread.ts";
-import { configurationOf } from "../../src/directory/raft/configuration.ts";
-import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
+import type { GroupId, ReplicaId, ServerId } from "../../../src/common/base/brands.ts";
+import { HANDED_OVER_HOLD_MS } from "../../../src/directory/replica/leader-spread.ts";
+import { configurationOf } from "../../../src/directory/raft/configuration.ts";
+import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
 import {
   LeaderSpreader,
   type SpreadGroup,
-} from "../../src/directory/server/features/cluster/leader-spreader.ts";
-import { DutyRunner } from "../../src/directory/server/groups/duty-runner.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { clusterWith, others } from "../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { QUIET } from "../kit/values.ts";
+} from "../../../src/directory/server/features/cluster/leader-spreader.ts";
+import { DutyRunner } from "../../../src/directory/server/groups/duty-runner.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { clusterWith, others } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { QUIET } from "../../kit/values.ts";
 
 const SETTLE_MS = 9_600;
 const SELF = 1 as ServerId;

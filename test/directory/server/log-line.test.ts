@@ -1,6 +1,6 @@
 // The short form of a log record.
 import { expect, test } from "vitest";
-import { renderRecord } from "../../src/directory/server/process/log-line.ts";
+import { renderRecord } from "../../../src/directory/server/process/log-line.ts";
 
 const RECORD = {
   level: "info",

@@ -4,7 +4,7 @@ import {
   createServerLog,
   type LogSink,
   type ServerLogOptions,
-} from "../../src/directory/server/process/logging.ts";
+} from "../../../src/directory/server/process/logging.ts";
 
 function recorder(): LogSink & { readonly lines: string[]; flushes: number } {
   const lines: string[] = [];

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { Participation } from "../../src/directory/server/process/participation.ts";
-import { StorageError } from "../../src/common/disk/errors.ts";
-import { recordingLogger } from "../integration/net/support.ts";
-import { nextTurn } from "../kit/virtual/time.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { Participation } from "../../../src/directory/server/process/participation.ts";
+import { StorageError } from "../../../src/common/disk/errors.ts";
+import { recordingLogger } from "../../integration/net/support.ts";
+import { nextTurn } from "../../kit/virtual/time.ts";
 
 const server = (id: number): ServerId => id as ServerId;
 

@@ -3,9 +3,9 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { takeOverPromises } from "../../src/directory/server/process/data-store.ts";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
-import { testFolder } from "../kit/folders.ts";
+import { takeOverPromises } from "../../../src/directory/server/process/data-store.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 /** Gives how long it waited. */
 async function start(dir: string, promiseMs: number): Promise<number> {

@@ -1,9 +1,9 @@
 /** The list of servers is kept for the next process, and no start fails for want of it. */
 
 import { expect, test } from "vitest";
-import { ServerListFile } from "../../src/directory/server/process/server-list-file.ts";
-import type { FileStore } from "../../src/common/disk/files.ts";
-import { QUIET } from "../kit/values.ts";
+import { ServerListFile } from "../../../src/directory/server/process/server-list-file.ts";
+import type { FileStore } from "../../../src/common/disk/files.ts";
+import { QUIET } from "../../kit/values.ts";
 
 function reading(readWhole: FileStore["readWhole"]): Promise<unknown> {
   return new ServerListFile({ readWhole } as FileStore, QUIET).read();

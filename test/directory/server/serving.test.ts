@@ -1,14 +1,14 @@
 // What a server believes of what its peers tell.
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../src/common/base/brands.ts";
-import type { ServerList } from "../../src/directory/machine/root/types.ts";
-import { refusalByStores } from "../../src/directory/net/connect/standing.ts";
-import { ClusterServers } from "../../src/directory/server/groups/cluster-servers.ts";
-import { Participation } from "../../src/directory/server/process/participation.ts";
-import { standingOf } from "../../src/directory/server/process/serving.ts";
-import type { OpenedLogStore } from "../../src/directory/storage/log/log-store.ts";
-import { recordingLogger } from "../integration/net/support.ts";
-import { configOf } from "../kit/virtual/cluster.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import type { ServerList } from "../../../src/directory/machine/root/types.ts";
+import { refusalByStores } from "../../../src/directory/net/connect/standing.ts";
+import { ClusterServers } from "../../../src/directory/server/groups/cluster-servers.ts";
+import { Participation } from "../../../src/directory/server/process/participation.ts";
+import { standingOf } from "../../../src/directory/server/process/serving.ts";
+import type { OpenedLogStore } from "../../../src/directory/storage/log/log-store.ts";
+import { recordingLogger } from "../../integration/net/support.ts";
+import { configOf } from "../../kit/virtual/cluster.ts";
 
 const BORN = [1, 2, 3] as ServerId[];
 

@@ -1,9 +1,9 @@
 /** Automatic and abandoned shard splits, on whole servers in virtual time. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { MoverWorld } from "../mover/world.ts";
-import { DataWorld } from "../sim/data/world.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { MoverWorld } from "../../library/replication/world.ts";
+import { DataWorld } from "../../sim/data/world.ts";
 
 async function start(splitAboveRanges: number, rangeCount: number) {
   const { cadastre, cluster } = new DataWorld(1, { splitAboveRanges });

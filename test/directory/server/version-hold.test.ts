@@ -1,10 +1,10 @@
 // The setting `maxClusterVersion` holds the cluster version for as long as any member has it.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { loadConfig } from "../../src/directory/server/config/load.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { loadConfig } from "../../../src/directory/server/config/load.ts";
 import { backupOf, restore } from "../backup/support.ts";
-import { requestId, ROOT, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
+import { requestId, ROOT, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { holding } from "./held-cluster.ts";
 
 const [ONE, TWO, THREE, FOUR] = [1, 2, 3, 4] as [ServerId, ServerId, ServerId, ServerId];

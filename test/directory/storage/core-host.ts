@@ -4,15 +4,15 @@
  */
 
 import { expect } from "vitest";
-import type { MonotonicMs, ReplicaId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { RaftCore } from "../../src/directory/raft/core.ts";
-import type { Input } from "../../src/directory/raft/input.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { Outbound, Persist } from "../../src/directory/raft/output.ts";
-import type { Entry, HardState } from "../../src/directory/raft/types.ts";
-import { OutputQueue } from "../../src/directory/replica/output-queue.ts";
-import type { OpenedLogStore } from "../../src/directory/storage/log/log-store.ts";
+import type { MonotonicMs, ReplicaId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { RaftCore } from "../../../src/directory/raft/core.ts";
+import type { Input } from "../../../src/directory/raft/input.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Outbound, Persist } from "../../../src/directory/raft/output.ts";
+import type { Entry, HardState } from "../../../src/directory/raft/types.ts";
+import { OutputQueue } from "../../../src/directory/replica/output-queue.ts";
+import type { OpenedLogStore } from "../../../src/directory/storage/log/log-store.ts";
 import { raftConfig } from "../raft/raft-config.ts";
 
 const NOW = 0 as MonotonicMs;

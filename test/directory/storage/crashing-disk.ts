@@ -9,12 +9,16 @@
 
 import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { type Bytes, bytesToHex } from "../../src/common/base/bytes.ts";
-import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../src/common/disk/files.ts";
-import type { KeyValue, KeyValueStore, SyncedBatch } from "../../src/directory/storage/level-db.ts";
-import { openLevelDb } from "../../src/directory/storage/level-db.ts";
-import type { StoreDisk } from "../../src/directory/storage/log/log-store.ts";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
+import { type Bytes, bytesToHex } from "../../../src/common/base/bytes.ts";
+import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../../src/common/disk/files.ts";
+import type {
+  KeyValue,
+  KeyValueStore,
+  SyncedBatch,
+} from "../../../src/directory/storage/level-db.ts";
+import { openLevelDb } from "../../../src/directory/storage/level-db.ts";
+import type { StoreDisk } from "../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
 
 export const CRASHES = ["before", "part", "after", "power"] as const;
 export type Crash = (typeof CRASHES)[number];

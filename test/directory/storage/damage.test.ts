@@ -8,11 +8,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { bytesEqual } from "../../src/common/base/bytes.ts";
-import { entryKey, hardStateKey } from "../../src/directory/storage/log/keys.ts";
-import { type KeyValue, openLevelDb } from "../../src/directory/storage/level-db.ts";
-import { entryOf, groupOf, indexOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
-import { withTempDir } from "../kit/folders.ts";
+import { bytesEqual } from "../../../src/common/base/bytes.ts";
+import { entryKey, hardStateKey } from "../../../src/directory/storage/log/keys.ts";
+import { type KeyValue, openLevelDb } from "../../../src/directory/storage/level-db.ts";
+import { entryOf, groupOf, indexOf, replicaOf, stepOf } from "../../kit/conformance/log-steps.ts";
+import { withTempDir } from "../../kit/folders.ts";
 import {
   createStore,
   openStore,

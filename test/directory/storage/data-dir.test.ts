@@ -9,12 +9,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { inspectDataDir } from "../../src/directory/storage/data-dir.ts";
-import { openLevelDb } from "../../src/directory/storage/level-db.ts";
-import { createLogStore } from "../../src/directory/storage/log/log-store.ts";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
-import { hardStateOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
-import { testFolder, withTempDir } from "../kit/folders.ts";
+import { inspectDataDir } from "../../../src/directory/storage/data-dir.ts";
+import { openLevelDb } from "../../../src/directory/storage/level-db.ts";
+import { createLogStore } from "../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { hardStateOf, replicaOf, stepOf } from "../../kit/conformance/log-steps.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 import {
   createStore,
   IDENTITY,

@@ -2,12 +2,12 @@
 import { mkdirSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test, vi } from "vitest";
-import { type DiskSpace, MIB } from "../../src/common/base/room.ts";
-import { freeBytesOf } from "../../src/common/disk/free-space.ts";
-import { DiskGauge, measureDataDir } from "../../src/directory/storage/disk-gauge.ts";
-import { VirtualClock } from "../../src/testing/index.ts";
-import { testFolder } from "../kit/folders.ts";
-import { open } from "../level/stores.ts";
+import { type DiskSpace, MIB } from "../../../src/common/base/room.ts";
+import { freeBytesOf } from "../../../src/common/disk/free-space.ts";
+import { DiskGauge, measureDataDir } from "../../../src/directory/storage/disk-gauge.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
+import { testFolder } from "../../kit/folders.ts";
+import { open } from "../../library/level/stores.ts";
 
 const FUSE = 0x65735546;
 

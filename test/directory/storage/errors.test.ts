@@ -5,7 +5,7 @@ import {
   STORAGE_ERROR_CODES,
   StorageError,
   type StorageErrorCode,
-} from "../../src/common/disk/errors.ts";
+} from "../../../src/common/disk/errors.ts";
 
 function errorWith(code: string, cause?: unknown): Error {
   return Object.assign(new Error(`text of ${code}\nin two lines`, { cause }), { code });

@@ -3,8 +3,8 @@
  */
 
 import { expect } from "vitest";
-import { type Bytes, bytesToHex } from "../../src/common/base/bytes.ts";
-import type { KeyValueStore, SyncedBatch } from "../../src/directory/storage/level-db.ts";
+import { type Bytes, bytesToHex } from "../../../src/common/base/bytes.ts";
+import type { KeyValueStore, SyncedBatch } from "../../../src/directory/storage/level-db.ts";
 
 /** Something under way. */
 export class FakeCall {

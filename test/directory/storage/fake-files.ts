@@ -4,8 +4,8 @@
  */
 
 import { expect } from "vitest";
-import type { Bytes } from "../../src/common/base/bytes.ts";
-import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../src/common/disk/files.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../../src/common/disk/files.ts";
 import { FakeCall } from "./fake-db.ts";
 
 export class FakeFiles implements FileStore {

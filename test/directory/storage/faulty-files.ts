@@ -3,9 +3,9 @@
  * may throw. A call that fails has done nothing, except that half of an append is there.
  */
 
-import type { Bytes } from "../../src/common/base/bytes.ts";
-import { StorageError, type StorageErrorCode } from "../../src/common/disk/errors.ts";
-import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../src/common/disk/files.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import { StorageError, type StorageErrorCode } from "../../../src/common/disk/errors.ts";
+import type { AppendFile, FileEntry, FileStore, ReadFile } from "../../../src/common/disk/files.ts";
 
 export type FileCall = Exclude<keyof FileStore, "openForAppend"> | "open" | keyof AppendFile;
 

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import type { SnapshotSource } from "../../src/directory/replica/ports.ts";
-import { downloadSnapshot } from "../../src/directory/replica/snapshots/snapshot-download.ts";
-import { SnapshotFiles } from "../../src/directory/storage/snapshots/snapshot-files.ts";
-import { ProcessClock } from "../kit/virtual/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { VirtualFiles } from "../kit/virtual/virtual-files.ts";
-import { groupOf, positionOf } from "../conformance/log-steps.ts";
-import { finish } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { SnapshotSource } from "../../../src/directory/replica/ports.ts";
+import { downloadSnapshot } from "../../../src/directory/replica/snapshots/snapshot-download.ts";
+import { SnapshotFiles } from "../../../src/directory/storage/snapshots/snapshot-files.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { VirtualFiles } from "../../kit/virtual/virtual-files.ts";
+import { groupOf, positionOf } from "../../kit/conformance/log-steps.ts";
+import { finish } from "../../kit/virtual/time.ts";
+import { there } from "../../kit/there.ts";
 
 const NAME = { group: groupOf(1), position: positionOf(7, 2) };
 

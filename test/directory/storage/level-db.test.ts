@@ -2,9 +2,9 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Level } from "level";
 import { afterEach, expect, test, vi } from "vitest";
-import { type KeyValueStore, openLevelDb } from "../../src/directory/storage/level-db.ts";
-import { hardStateOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
-import { testFolder, withTempDir } from "../kit/folders.ts";
+import { type KeyValueStore, openLevelDb } from "../../../src/directory/storage/level-db.ts";
+import { hardStateOf, replicaOf, stepOf } from "../../kit/conformance/log-steps.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 import { createStore, openStore, submitAndWait } from "./level-harness.ts";
 
 afterEach(() => {

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openLevelDb } from "../../src/directory/storage/level-db.ts";
-import { checkFilesBeforeOpen } from "../../src/common/disk/level/level-files.ts";
-import { findTableDamage } from "../../src/common/disk/level/table-check.ts";
-import { withTempDir } from "../kit/folders.ts";
+import { openLevelDb } from "../../../src/directory/storage/level-db.ts";
+import { checkFilesBeforeOpen } from "../../../src/common/disk/level/level-files.ts";
+import { findTableDamage } from "../../../src/common/disk/level/table-check.ts";
+import { withTempDir } from "../../kit/folders.ts";
 import { storageErrorOf } from "./level-harness.ts";
 
 /** A closed LevelDB whose one table has two blocks of data, and took the place of others. */

@@ -6,27 +6,27 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { type Bytes } from "../../src/common/base/bytes.ts";
-import { crc32c } from "../../src/common/base/crc32c.ts";
-import type { LogStore, Timers } from "../../src/directory/replica/ports.ts";
-import { codeOf, StorageError, type StorageErrorCode } from "../../src/common/disk/errors.ts";
-import { type KeyValue, openLevelDb } from "../../src/directory/storage/level-db.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { type Bytes } from "../../../src/common/base/bytes.ts";
+import { crc32c } from "../../../src/common/base/crc32c.ts";
+import type { LogStore, Timers } from "../../../src/directory/replica/ports.ts";
+import { codeOf, StorageError, type StorageErrorCode } from "../../../src/common/disk/errors.ts";
+import { type KeyValue, openLevelDb } from "../../../src/directory/storage/level-db.ts";
 import {
   createLogStore,
   openLogStore,
   type OpenedLogStore,
-} from "../../src/directory/storage/log/log-store.ts";
-import type { StoreIdentity } from "../../src/directory/storage/log/records.ts";
+} from "../../../src/directory/storage/log/log-store.ts";
+import type { StoreIdentity } from "../../../src/directory/storage/log/records.ts";
 import {
   entryOf,
   hardStateOf,
   replicaOf,
   stepOf,
   type TestReplica,
-} from "../conformance/log-steps.ts";
-import type { LogStoreHarness } from "../conformance/log-store.ts";
-import { testFolder, withTempDir } from "../kit/folders.ts";
+} from "../../kit/conformance/log-steps.ts";
+import type { LogStoreHarness } from "../../kit/conformance/log-store.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 
 export const IDENTITY: StoreIdentity = {
   clusterId: "cluster-a",

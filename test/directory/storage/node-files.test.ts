@@ -1,11 +1,11 @@
 import { chmodSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { InvariantError } from "../../src/common/base/assert.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
-import { describeFileStore } from "../conformance/file-store.ts";
-import { testFolder, withTempDir } from "../kit/folders.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { describeFileStore } from "../../kit/conformance/file-store.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 import { asOrdinaryUser, storageErrorOf } from "./level-harness.ts";
 
 describeFileStore("a directory", (run) => withTempDir((dir) => run(new NodeFileStore(dir))));

@@ -1,11 +1,11 @@
 import { chmodSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { bytesEqual } from "../../src/common/base/bytes.ts";
-import type { StorageError } from "../../src/common/disk/errors.ts";
-import { entryKey } from "../../src/directory/storage/log/keys.ts";
-import { openLogStore } from "../../src/directory/storage/log/log-store.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { bytesEqual } from "../../../src/common/base/bytes.ts";
+import type { StorageError } from "../../../src/common/disk/errors.ts";
+import { entryKey } from "../../../src/directory/storage/log/keys.ts";
+import { openLogStore } from "../../../src/directory/storage/log/log-store.ts";
 import {
   entryOf,
   groupOf,
@@ -16,8 +16,8 @@ import {
   replicaOf,
   START,
   stepOf,
-} from "../conformance/log-steps.ts";
-import { testFolder } from "../kit/folders.ts";
+} from "../../kit/conformance/log-steps.ts";
+import { testFolder } from "../../kit/folders.ts";
 import {
   asOrdinaryUser,
   createStore,

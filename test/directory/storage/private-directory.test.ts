@@ -2,16 +2,16 @@
 import { chmodSync, mkdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { diskFolder } from "../../src/cli/archive/disk-folder.ts";
-import { initFolder } from "../../src/cli/verbs/certs/folder.ts";
-import { claimFolder } from "../../src/cli/verbs/dev/folder.ts";
-import { createPrivate, keepPrivate } from "../../src/common/disk/private-directory.ts";
-import { stageWith } from "../../src/directory/backup/data-dir.ts";
-import { mapFile } from "../../src/library/client/grpc/map-file.ts";
-import { openEpochFile } from "../../src/library/fence/stores/epoch-file.ts";
-import { openNodeData } from "../../src/library/fence/stores/node-data.ts";
-import { testFolder } from "../kit/folders.ts";
-import { open } from "../level/stores.ts";
+import { diskFolder } from "../../../src/cli/archive/disk-folder.ts";
+import { initFolder } from "../../../src/cli/verbs/certs/folder.ts";
+import { claimFolder } from "../../../src/cli/verbs/dev/folder.ts";
+import { createPrivate, keepPrivate } from "../../../src/common/disk/private-directory.ts";
+import { stageWith } from "../../../src/directory/backup/data-dir.ts";
+import { mapFile } from "../../../src/library/client/grpc/map-file.ts";
+import { openEpochFile } from "../../../src/library/fence/stores/epoch-file.ts";
+import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
+import { testFolder } from "../../kit/folders.ts";
+import { open } from "../../library/level/stores.ts";
 
 const IS_LINUX = process.platform === "linux";
 const modeOf = (dir: string): string => (statSync(dir).mode & 0o7777).toString(8);

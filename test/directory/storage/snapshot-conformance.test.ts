@@ -2,10 +2,10 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
-import { SnapshotFiles } from "../../src/directory/storage/snapshots/snapshot-files.ts";
-import { snapshotStoreConformance } from "../conformance/snapshot-store.ts";
-import { withTempDir } from "../kit/folders.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { SnapshotFiles } from "../../../src/directory/storage/snapshots/snapshot-files.ts";
+import { snapshotStoreConformance } from "../../kit/conformance/snapshot-store.ts";
+import { withTempDir } from "../../kit/folders.ts";
 
 function storeIn(dir: string): SnapshotFiles {
   return new SnapshotFiles({ files: new NodeFileStore(dir), dir, clusterId: "c1" });

@@ -1,16 +1,27 @@
 import { existsSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { InvariantError } from "../../src/common/base/assert.ts";
-import { type Bytes, bytesToUtf8, concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { SnapshotName, SnapshotReceiver } from "../../src/directory/replica/ports.ts";
-import { NodeFileStore } from "../../src/common/disk/node-files.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
+import {
+  type Bytes,
+  bytesToUtf8,
+  concatBytes,
+  utf8ToBytes,
+} from "../../../src/common/base/bytes.ts";
+import type { SnapshotName, SnapshotReceiver } from "../../../src/directory/replica/ports.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
 import {
   checkSnapshots,
   SnapshotFiles,
-} from "../../src/directory/storage/snapshots/snapshot-files.ts";
-import { groupOf, hardStateOf, pointOf, positionOf, replicaOf } from "../conformance/log-steps.ts";
-import { withTempDir } from "../kit/folders.ts";
+} from "../../../src/directory/storage/snapshots/snapshot-files.ts";
+import {
+  groupOf,
+  hardStateOf,
+  pointOf,
+  positionOf,
+  replicaOf,
+} from "../../kit/conformance/log-steps.ts";
+import { withTempDir } from "../../kit/folders.ts";
 import { type FileCall, FaultyFiles } from "./faulty-files.ts";
 import { storageErrorOf } from "./level-harness.ts";
 

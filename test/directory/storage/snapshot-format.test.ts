@@ -5,15 +5,15 @@ import {
   bytesToHex,
   concatBytes,
   hexToBytes,
-} from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
+} from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import {
   BLOCK_BYTES_MAX,
   SnapshotDecoder,
   SnapshotEncoder,
   type SnapshotHeading,
-} from "../../src/directory/storage/snapshots/snapshot-format.ts";
-import { groupOf, positionOf } from "../conformance/log-steps.ts";
+} from "../../../src/directory/storage/snapshots/snapshot-format.ts";
+import { groupOf, positionOf } from "../../kit/conformance/log-steps.ts";
 import { resealed } from "./level-harness.ts";
 
 const HEADING: SnapshotHeading = {

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Bytes } from "../../src/common/base/bytes.ts";
-import { openLevelDb } from "../../src/directory/storage/level-db.ts";
-import { firstBrokenWrite } from "../../src/common/disk/level/wal-check.ts";
-import { withTempDir } from "../kit/folders.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import { openLevelDb } from "../../../src/directory/storage/level-db.ts";
+import { firstBrokenWrite } from "../../../src/common/disk/level/wal-check.ts";
+import { withTempDir } from "../../kit/folders.ts";
 import { flip } from "./level-harness.ts";
 
 const BLOCK_BYTES = 32 * 1024;

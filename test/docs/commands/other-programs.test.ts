@@ -23,7 +23,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^python3 tier\.py /, "integration/routing-tier/python-tier"],
   [/^grpcurl /, "integration/foreign/reflection"],
   [/\| psql /, "integration/postgres/documented"],
-  [/^node .* test\/week\/main\.ts/, "week/week"],
+  [/^node .* test\/sim\/week\/main\.ts/, "sim/week/week"],
   [/^protoc |^python3 node\.py |^node client\.mjs /, "integration/foreign/python-node"],
   [/^python3 agent\.py |^node \.\.\/python-node\//, "integration/foreign/redis/operations"],
   [/^go |^\.\/go-node /, "integration/foreign/go-node"],

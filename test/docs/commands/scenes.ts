@@ -2,7 +2,7 @@
 // and the storage nodes that it names. A command that needs more has a row in SCENES.
 
 import type { ServerId } from "../../../src/common/base/brands.ts";
-import { backupOf, restore } from "../../backup/support.ts";
+import { backupOf, restore } from "../../directory/backup/support.ts";
 import { Stage } from "./stage.ts";
 
 type Scene = (stage: Stage, text: string) => unknown;

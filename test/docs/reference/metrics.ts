@@ -4,7 +4,7 @@ import { metricsText, seriesText } from "../../../src/directory/admin/metrics.ts
 import { type RouterFacts, routerSurface } from "../../../src/directory/router/surface.ts";
 import { SECURITY_SERIES } from "../../../src/directory/server/transport/auth/http-guard.ts";
 import { type FrontFacts, frontSurface } from "../../../src/cli/sidecar/surface.ts";
-import { FakePort } from "../../admin/fake-port.ts";
+import { FakePort } from "../../directory/admin/fake-port.ts";
 import { code, table } from "./table.ts";
 
 export function serverMetrics(): string {

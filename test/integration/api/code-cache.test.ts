@@ -8,7 +8,7 @@ import { outputOf, startProgram, type StartOptions } from "../../kit/processes/c
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddresses } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 /** Reports how many modules V8 took from the cache, and how many of ours it had to compile. */
 const COUNTER = `

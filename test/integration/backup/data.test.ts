@@ -14,8 +14,8 @@ import {
 } from "../../../src/library/replication/grpc/transfer.ts";
 import { channelCredentials } from "../../../src/common/tls/dial.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 

@@ -21,7 +21,7 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
 import { holdFor, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { GrantLedger } from "./grant-ledger.ts";
 
 const LEASE_MS = 3_000;

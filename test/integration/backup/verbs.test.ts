@@ -11,7 +11,7 @@ import { freeClusterPort } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
-const STORED = fileURLToPath(new URL("../../backup/format-1.backup", import.meta.url));
+const STORED = fileURLToPath(new URL("../../directory/backup/format-1.backup", import.meta.url));
 const offline = new Verbs(BINARY, []);
 const folder = freshFolder();
 

@@ -12,11 +12,11 @@ import { Prng } from "../../../src/common/base/prng.ts";
 import type { ServerChannel } from "../../../src/library/client/channel.ts";
 import type { Client } from "../../../src/library/client/client.ts";
 import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
-import { ignoreFailure } from "../../history/ask-grant.ts";
+import { ignoreFailure } from "../../chaos/history/ask-grant.ts";
 import type { GroupStatus } from "../../../src/common/wire/api.ts";
 import { ChaosCluster } from "../../chaos/chaos-cluster.ts";
 import { between, type Way } from "../../chaos/faults/links.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+import { SENT_AGAIN } from "../../kit/sent-again.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { eventually, pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 

@@ -6,7 +6,7 @@ import { COMMANDS } from "../../kit/command-table.ts";
 import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type { Refusal } from "../../../src/common/wire/api.ts";
 import { methodRows } from "../../../src/common/wire/methods.ts";
-import { serviceOf } from "../../wire/loaded.ts";
+import { serviceOf } from "../../common/wire/loaded.ts";
 import { fromGrpcError } from "../../../src/common/wire/status-details.ts";
 import { run } from "../../cli/run-cli.ts";
 import { realClient } from "../../kit/processes/clients.ts";

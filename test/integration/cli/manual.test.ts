@@ -10,8 +10,8 @@ import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddress, freeAddresses, freeBasePort } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { documentedLines, type Line, wordsOf } from "../../docs/commands/lines.ts";
-import { Service } from "../../sidecar/support.ts";
-import { there } from "../../there.ts";
+import { Service } from "../../cli/sidecar/support.ts";
+import { there } from "../../kit/there.ts";
 
 const START_MS = 90_000;
 /** The ports of up to nine development servers, from the base port. */

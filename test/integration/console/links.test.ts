@@ -2,7 +2,7 @@
 // One server is enough for these; `states.test.ts` has the clusters in trouble.
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 import { launchBrowser } from "./browser.ts";

@@ -4,7 +4,7 @@ import path from "node:path";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import type * as library from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import type { RealCluster } from "../../kit/processes/cluster.ts";
 

@@ -2,7 +2,7 @@
 // node --import ./test/typescript.mjs test/integration/console/screenshot.ts [FOLDER]
 // With a folder, it writes there, and adds a range in dark colours, a phone and a dead node.
 import path from "node:path";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";

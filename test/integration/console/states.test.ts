@@ -3,7 +3,7 @@
 import { rm } from "node:fs/promises";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 import { launchBrowser } from "./browser.ts";

@@ -3,7 +3,7 @@
 // node --import ./test/typescript.mjs test/integration/console/survey.ts FOLDER NODE_COUNT
 import path from "node:path";
 import type * as library from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { launchBrowser } from "./browser.ts";

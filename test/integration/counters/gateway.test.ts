@@ -21,8 +21,8 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import type { NodeProgram } from "../../kit/processes/nodes.ts";
 import { comesTrue, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../../compat/replicated/nodes.ts";
-import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
-import { startPostgres } from "../../postgres/server.ts";
+import { AGED_FENCE_SQL } from "../../library/postgres/aged-fence.ts";
+import { startPostgres } from "../../library/postgres/server.ts";
 
 const MEBIBYTE = randomBytes(1 << 19).toString("hex");
 /** Twice what the change log of `cadastre/level` holds. */

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import { keyOfRank } from "../../../src/cli/demo/load.ts";
 import { connect } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -7,7 +7,7 @@ import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
 import { type Cadastre, connect } from "../../../src/index.ts";
 import type { Descriptor } from "../../../src/common/wire/api.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";

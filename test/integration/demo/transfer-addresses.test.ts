@@ -5,7 +5,7 @@ import { createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
-import { Pki } from "../../tls/pki.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { until } from "../../kit/processes/waiting.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };

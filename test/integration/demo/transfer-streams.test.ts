@@ -19,8 +19,8 @@ import { loadService, openTransfer } from "../../../src/library/replication/grpc
 import type { Frame } from "../../../src/library/replication/messages.ts";
 import type { ServeTransfer, TransferEndpoint } from "../../../src/library/replication/ports.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 
 const echo: ServeTransfer = async (frame) => frame;
 let nowMs = 0;

@@ -11,9 +11,9 @@ import type { ServeTransfer, TransferEndpoint } from "../../../src/library/repli
 import type { Role } from "../../../src/common/tls/identity.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { dialOwners } from "../../../src/library/replication/grpc/dial-owners.ts";
-import { Pki } from "../../tls/pki.ts";
-import { atStage, PAIRS, type Stage } from "../../tls/stages.ts";
-import { Publisher } from "../../tls/published.ts";
+import { Pki } from "../../common/tls/pki.ts";
+import { atStage, PAIRS, type Stage } from "../../common/tls/stages.ts";
+import { Publisher } from "../../common/tls/published.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 

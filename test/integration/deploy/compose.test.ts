@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { dashboardQueries } from "../../deploy/monitoring.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { type Machine, Stage, tool } from "./stage.ts";

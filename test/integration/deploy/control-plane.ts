@@ -9,7 +9,7 @@ import { outputOf, type Running, startProgram } from "../../kit/processes/child.
 import { Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { Pki } from "../../tls/pki.ts";
+import { Pki } from "../../common/tls/pki.ts";
 
 const PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm"];
 const CONTROLLERS = "deployment,replicaset,statefulset,serviceaccount";

@@ -6,8 +6,8 @@ import { compareStrings } from "../../../src/common/base/collections/ordered-map
 import { ROOT } from "../../kit/processes/builds.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { eventually } from "../../sidecar/support.ts";
-import { there } from "../../there.ts";
+import { eventually } from "../../cli/sidecar/support.ts";
+import { there } from "../../kit/there.ts";
 import type { Finished, Machine, Stage } from "./stage.ts";
 
 export const CLUSTER = "cadastre.prod.svc.cluster.local";

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { loadConfig } from "../../../src/directory/server/config/load.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { type Machine, Stage, tool } from "./stage.ts";

@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { outputOf } from "../../kit/processes/child.ts";
 import { eventually } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { ControlPlane } from "./control-plane.ts";
 import {
   CLUSTER,

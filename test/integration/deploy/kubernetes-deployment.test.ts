@@ -3,9 +3,9 @@
 import { copyFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
-import { podClaims } from "../../server/auth/pod-claims.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { podClaims } from "../../directory/server/auth/pod-claims.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import {
   CLUSTER,
   manifestText,

@@ -8,7 +8,7 @@ import { adminPort, readVerdict } from "../../../src/directory/server/process/ad
 import { dashboardQueries } from "../../deploy/monitoring.ts";
 import { VirtualCluster } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Check, evaluate, firing, type Samples } from "./promtool.ts";
 
 async function start(): Promise<{ cluster: VirtualCluster; placed: VirtualNodes }> {

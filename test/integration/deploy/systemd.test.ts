@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { isAlive } from "../../kit/processes/child.ts";
 import { httpsGet } from "../../kit/processes/https.ts";

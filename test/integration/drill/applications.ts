@@ -4,7 +4,7 @@ import type * as library from "../../../src/index.ts";
 import { type Build, moduleOf, scriptPath } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";
 import { pace, until, untilMore, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Servers } from "./servers.ts";
 import { type Site, type TlsFiles, type TlsStage, tlsVariables } from "./site.ts";
 

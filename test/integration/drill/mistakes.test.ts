@@ -6,7 +6,7 @@ import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
 import { BINARY, LAST_OF_OLDER_VERSION, releasedBuild } from "../../kit/processes/builds.ts";
 import { outputOf, type Running } from "../../kit/processes/child.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { LONG } from "./drill.ts";
 import { manualCommand } from "./manual.ts";
 import { CONFIG_FILE, type Server, Servers, type Settings } from "./servers.ts";

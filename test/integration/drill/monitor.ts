@@ -4,7 +4,7 @@ import { parse } from "yaml";
 import { readPage } from "../../docs/pages.ts";
 import type { Running } from "../../kit/processes/child.ts";
 import { comesTrue, pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { tool } from "../deploy/stage.ts";
 import type { Site } from "./site.ts";
 

@@ -5,7 +5,7 @@ import { BINARY } from "../../kit/processes/builds.ts";
 import { outputOf, type Running } from "../../kit/processes/child.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { manualCommand, manualYaml } from "./manual.ts";
 import { DESK, type Env, type Site, type TlsStage, tlsVariables } from "./site.ts";
 

@@ -1,4 +1,4 @@
-// How the drill changes each setting of a server. test/server/config/drilled.test.ts requires an
+// How the drill changes each setting of a server. test/directory/server/config/drilled.test.ts requires an
 // entry here for every setting.
 
 const MIB = 1_048_576;

@@ -8,7 +8,7 @@ import { BINARY } from "../../kit/processes/builds.ts";
 import { outputOf, type Running, startProgram } from "../../kit/processes/child.ts";
 import { Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { InProcessVerbs } from "../../kit/processes/verbs.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { manualCommand } from "./manual.ts";
 
 export type Env = Readonly<Record<string, string>>;

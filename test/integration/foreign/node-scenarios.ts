@@ -10,8 +10,8 @@ import { outputOf, start } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { holdFor, quietWindow, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { startRelay } from "../net/relay.ts";
 import { type Command, type ExampleNode, listen, Site, tlsEnv } from "./node-site.ts";
 

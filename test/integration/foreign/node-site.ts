@@ -16,7 +16,7 @@ import type { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
 import { pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 /** A node's program and its first arguments. */
 export type Command = readonly [string, ...string[]];

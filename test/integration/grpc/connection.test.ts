@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { expect, test } from "vitest";
 import { ok } from "../../../src/common/base/result.ts";
-import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
+import { SAMPLES } from "../../common/wire/arbitraries/arbitraries.ts";
 import { UNTIL_MS, WAIT_MS } from "../../kit/processes/waiting.ts";
 import {
   COMMIT_IMPORT,

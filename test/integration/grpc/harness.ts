@@ -21,7 +21,7 @@ import { Drain } from "../../../src/directory/server/features/watch/news.ts";
 import { methodRows, publicServices } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { QUIET, watchRequest } from "../../kit/values.ts";
-import { header } from "../../client/support.ts";
+import { header } from "../../library/client/support.ts";
 import { pace, UNTIL_MS } from "../../kit/processes/waiting.ts";
 
 export interface Harness {

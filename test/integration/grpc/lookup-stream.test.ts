@@ -8,7 +8,7 @@ import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
 import { KEY_BYTES_MAX } from "../../../src/common/wire/limits.ts";
 import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
+import { SAMPLES } from "../../common/wire/arbitraries/arbitraries.ts";
 import { latch } from "../../kit/virtual/time.ts";
 import { holdFor, pace, quietWindow, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { HEADER, type Harness, LOOKUP, sample, startHarness, until } from "./harness.ts";

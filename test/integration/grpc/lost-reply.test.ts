@@ -17,10 +17,10 @@ import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 import type { OwnershipService } from "../../../src/common/wire/api-services.ts";
-import { GROUP } from "../../machine/shard/harness.ts";
+import { GROUP } from "../../directory/machine/shard/harness.ts";
 import { startProxy } from "../net/support.ts";
 import { realClient } from "../../kit/processes/clients.ts";
-import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
+import { SAMPLES } from "../../common/wire/arbitraries/arbitraries.ts";
 import { HEADER, onCleanup, sample, startHarness } from "./harness.ts";
 
 const HEADER_0 = { ...HEADER, generation: 0 };

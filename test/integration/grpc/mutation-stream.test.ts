@@ -20,7 +20,7 @@ import { METHODS } from "../../../src/common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { refusalToStatus } from "../../../src/common/wire/status-details.ts";
-import { GROUP, OWNER } from "../../fence/support.ts";
+import { GROUP, OWNER } from "../../library/fence/support.ts";
 import {
   COMMIT_IMPORT,
   HEADER,

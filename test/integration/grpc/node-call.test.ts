@@ -15,7 +15,7 @@ import { callNode } from "../../../src/library/client/grpc/node-call.ts";
 import type { Signal } from "../../../src/library/client/signals.ts";
 import { unary } from "../../../src/library/fence/grpc/unary.ts";
 import type { Refusal } from "../../../src/common/wire/api.ts";
-import { record, refusal } from "../../client/support.ts";
+import { record, refusal } from "../../library/client/support.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 
 const PATH = "/shop.v1.Shelf/Put";

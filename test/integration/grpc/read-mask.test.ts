@@ -4,9 +4,9 @@ import { defined } from "../../../src/common/base/assert.ts";
 import { ok } from "../../../src/common/base/result.ts";
 import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
-import { messageIn, PUBLIC_PROTOS, serviceOf } from "../../wire/loaded.ts";
-import { record } from "../../client/support.ts";
-import { samplesOf } from "../../wire/arbitraries/arbitraries.ts";
+import { messageIn, PUBLIC_PROTOS, serviceOf } from "../../common/wire/loaded.ts";
+import { record } from "../../library/client/support.ts";
+import { samplesOf } from "../../common/wire/arbitraries/arbitraries.ts";
 import { HEADER, sample, startHarness } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
 

@@ -5,8 +5,8 @@ import { InvariantError } from "../../../src/common/base/assert.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";
 import { METHODS, methodRows } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { record } from "../../client/support.ts";
-import { SAMPLES, samplesOf } from "../../wire/arbitraries/arbitraries.ts";
+import { record } from "../../library/client/support.ts";
+import { SAMPLES, samplesOf } from "../../common/wire/arbitraries/arbitraries.ts";
 import { quietWindow } from "../../kit/processes/waiting.ts";
 import { COMMIT_IMPORT, LOOKUP, openChannel, sample, startHarness, until } from "./harness.ts";
 

@@ -6,8 +6,8 @@
 import { expect, test } from "vitest";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { eventually, holdFor, until, untilMore, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { firstStatesOf, judgeBlackBox } from "../../history/black-box.ts";
-import { judge } from "../../history/judge.ts";
+import { firstStatesOf, judgeBlackBox } from "../../chaos/history/black-box.ts";
+import { judge } from "../../chaos/history/judge.ts";
 import { SHARD, Workload } from "./workload.ts";
 
 const KILLS = 10;

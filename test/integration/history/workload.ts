@@ -17,14 +17,14 @@ import type {
 } from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { delay } from "../../kit/processes/waiting.ts";
-import { askGrant, ignoreFailure } from "../../history/ask-grant.ts";
+import { askGrant, ignoreFailure } from "../../chaos/history/ask-grant.ts";
 import {
   type GrantOutcome,
   type Operation,
   revisionOf,
   type Witness,
-} from "../../history/judge.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+} from "../../chaos/history/judge.ts";
+import { SENT_AGAIN } from "../../kit/sent-again.ts";
 import { grantItem } from "../../kit/values.ts";
 
 export const SHARD = 1 as GroupId;

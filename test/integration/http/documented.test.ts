@@ -5,7 +5,7 @@ import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { ROUTE_ROLES } from "../../../src/directory/admin/server.ts";
 import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
 import { PAGES, readPage } from "../../docs/pages.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { startProgram } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";

@@ -1,6 +1,6 @@
 // A real browser's EventSource on a server that loses its quorum.
 import { expect, onTestFinished, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { launchBrowser } from "../console/browser.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";

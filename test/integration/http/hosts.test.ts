@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { readClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
 import { startHttpNode } from "../../../src/cli/demo/http-node.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

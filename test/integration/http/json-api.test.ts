@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { HTTP_WATCHES_MAX } from "../../../src/directory/server/transport/http/json-api.ts";
 import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import type { Verbs } from "../../kit/processes/verbs.ts";
 

@@ -7,8 +7,8 @@ import { compareStrings } from "../../../src/common/base/collections/ordered-map
 import type { StorageNode } from "../../../src/index.ts";
 import { type LevelStore, openLevelStore } from "../../../src/library/level/index.ts";
 import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
-import { there } from "../../there.ts";
-import { ALL } from "../../level/stores.ts";
+import { there } from "../../kit/there.ts";
+import { ALL } from "../../library/level/stores.ts";
 import { testFolder as freshFolder } from "../../kit/folders.ts";
 import { pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 

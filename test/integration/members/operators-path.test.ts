@@ -9,7 +9,7 @@ import { expect, test } from "vitest";
 import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { type ConfigOf, RealCluster } from "../../kit/processes/cluster.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { change, learners, notReadyText, voters } from "./operator.ts";
 import { Writer } from "./writer.ts";
 

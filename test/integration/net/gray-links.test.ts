@@ -4,7 +4,7 @@ import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts"
 import { Revocations } from "../../../src/common/tls/revocations.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Trust } from "../../../src/common/tls/trust.ts";
-import { Pki } from "../../tls/pki.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { holdFor } from "../../kit/processes/waiting.ts";
 import { startRelay } from "./relay.ts";
 import { append, closeAll, connected, id, NOT_LEADER, startServer, until } from "./support.ts";

@@ -9,7 +9,7 @@ import {
   type PostgresFence,
   postgresFence,
 } from "../../../src/library/postgres/index.ts";
-import { startPostgres } from "../../postgres/server.ts";
+import { startPostgres } from "../../library/postgres/server.ts";
 import { until } from "../../kit/processes/waiting.ts";
 
 export const server = await startPostgres();

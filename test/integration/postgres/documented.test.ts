@@ -5,7 +5,7 @@ import path from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { codeBlocks } from "../../docs/markdown.ts";
-import { postgresProgram } from "../../postgres/server.ts";
+import { postgresProgram } from "../../library/postgres/server.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { admin, increment, newPool, range, request, server } from "./database.ts";
 

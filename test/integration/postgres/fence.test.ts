@@ -17,7 +17,7 @@ import {
   request,
   untilBackends,
 } from "./database.ts";
-import { processWarnings } from "../../warnings.ts";
+import { processWarnings } from "../../kit/warnings.ts";
 import { testAgeMargin, testRefusals, testRoundTrips, testRoutes } from "./operation-cases.ts";
 
 const NEVER = 2 ** 30;

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
 import { connect } from "../../../src/index.ts";
-import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
+import { AGED_FENCE_SQL } from "../../library/postgres/aged-fence.ts";
 import { ROOT, scriptPath } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";

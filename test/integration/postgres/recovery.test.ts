@@ -2,7 +2,7 @@
 import pg from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { postgresFence } from "../../../src/library/postgres/index.ts";
-import { startPostgres } from "../../postgres/server.ts";
+import { startPostgres } from "../../library/postgres/server.ts";
 import {
   admin,
   expectInTurn,

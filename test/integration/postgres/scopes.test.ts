@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import * as today from "../../../src/library/postgres/index.ts";
 import { moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
-import { processWarnings } from "../../warnings.ts";
+import { processWarnings } from "../../kit/warnings.ts";
 import {
   admin,
   countOf,

@@ -13,7 +13,7 @@ import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { startRelay } from "../net/relay.ts";
 import { Users } from "../sidecar-software/changes.ts";
 import { BOUNDS, expectServed, KEYS, Sidecars } from "./sidecars.ts";

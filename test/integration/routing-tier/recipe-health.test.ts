@@ -11,8 +11,8 @@ import { startStockProxy } from "../../bench/sidecar/stock-proxies.ts";
 import { TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { comesTrue, quietWindow, until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { IDS, Sidecars } from "./sidecars.ts";
 
 /** HAProxy's three checks take 10.5 s. Its timeouts, which must not be the cause, take a minute. */

@@ -10,7 +10,7 @@ import { startStockProxy } from "../../bench/sidecar/stock-proxies.ts";
 import { TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Sidecars } from "./sidecars.ts";
 
 const RESPONSE_HEADER_BYTES_MAX = 64 * 1_024;

@@ -14,8 +14,8 @@ import { start } from "../../kit/processes/child.ts";
 import { TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { Users } from "../sidecar-software/changes.ts";
 import { expectServed, IDS, KEYS, Sidecars } from "./sidecars.ts";
 

@@ -8,8 +8,8 @@ import type * as library from "../../../src/index.ts";
 import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { pace, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
 
 const { connect } = moduleOf<typeof library>(TODAY, "index.js");
 const DAY_MS = 86_400_000;

@@ -2,7 +2,7 @@
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
-import { Pki } from "../../tls/pki.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { startRelay } from "../net/relay.ts";
 import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../src/index.ts";
-import { Pki } from "../../tls/pki.ts";
+import { Pki } from "../../common/tls/pki.ts";
 
 test("closing a client ends a handshake that would keep its process alive", async () => {
   const pki = await Pki.create();

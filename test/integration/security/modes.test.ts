@@ -8,16 +8,16 @@ import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import * as library from "../../../src/index.ts";
 import { openLevelStore } from "../../../src/library/level/index.ts";
-import { registerSdk } from "../../api/observe/sdk.ts";
+import { registerSdk } from "../../library/api/observe/sdk.ts";
 import { LAST_RELEASE, moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { Service } from "../../sidecar/support.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
-import { atStage, type Stage } from "../../tls/stages.ts";
+import { Service } from "../../cli/sidecar/support.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
+import { atStage, type Stage } from "../../common/tls/stages.ts";
 
 type Stop = () => Promise<unknown>;
 

@@ -12,7 +12,7 @@ import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { Service } from "../../sidecar/support.ts";
+import { Service } from "../../cli/sidecar/support.ts";
 
 const cluster = await RealCluster.start(1);
 const { verbs } = cluster;

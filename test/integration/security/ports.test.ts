@@ -16,7 +16,7 @@ import { outputOf, type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddress, freeClusterPort } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 const NODE = `const { connect } = require("./cadastre");
 const { openLevelStore } = require(process.argv[2]);

@@ -16,8 +16,8 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { eventually, Service } from "../../sidecar/support.ts";
-import { Pki } from "../../tls/pki.ts";
+import { eventually, Service } from "../../cli/sidecar/support.ts";
+import { Pki } from "../../common/tls/pki.ts";
 
 const HEALTH = "/grpc.health.v1.Health/Check";
 

@@ -3,8 +3,8 @@ import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { connect } from "../../../src/index.ts";
-import { podClaims } from "../../server/auth/pod-claims.ts";
-import { Pki } from "../../tls/pki.ts";
+import { podClaims } from "../../directory/server/auth/pod-claims.ts";
+import { Pki } from "../../common/tls/pki.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 

@@ -8,7 +8,7 @@ import { readPage } from "../../docs/pages.ts";
 import { BINARY, releasedBuild } from "../../kit/processes/builds.ts";
 import { outputOf, type Running } from "../../kit/processes/child.ts";
 import { cleanUp } from "../../kit/processes/cleanups.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Machine, openNetwork } from "./machines.ts";
 
 const LONG = { timeout: 240_000 };

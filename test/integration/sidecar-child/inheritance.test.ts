@@ -9,7 +9,7 @@ import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { kill, observed, parentOf, processesIn, SERVICE } from "./support.ts";
 
 const O_NONBLOCK = 0o4_000;

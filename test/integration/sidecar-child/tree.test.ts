@@ -8,7 +8,7 @@ import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { cleanUp, TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { HOST, type Host, host, kill, parentOf, processesIn, runs, SERVICE } from "./support.ts";
 
 const SLEEPER = "sh -c 'echo $$ >> pids; exec sleep 600'";
@@ -122,7 +122,7 @@ async function expectHeldBack(one: Host, cause: string, end: () => unknown): Pro
   expect(one.logged("onCrashEnded")).toHaveLength(1);
 }
 
-// Only root can start another user's process. test/sidecar/process-tree.test.ts needs no rights.
+// Only root can start another user's process. test/cli/sidecar/process-tree.test.ts needs no rights.
 if (process.getuid?.() === 0) {
   test("another user's process holds back the next run, but not the sidecar's exit", async () => {
     const script = `setpriv --reuid 65534 sleep 600 & echo $! >> other; exec ${SERVICE}`;

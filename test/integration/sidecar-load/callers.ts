@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
 import { WebSocket } from "ws";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 /** What service.mjs answers. */

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
-import { send } from "../../api/proxy/fleet.ts";
+import { send } from "../../library/api/proxy/fleet.ts";
 import { BINARY, moduleOf, scriptPath, TODAY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

@@ -9,7 +9,7 @@ import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { holdFor, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { eventsOf } from "../sidecar-software/log-events.ts";
 
 const COMMAND = [process.execPath, scriptPath("sidecar-memory/apps/flusher.mjs")];

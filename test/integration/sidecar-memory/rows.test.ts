@@ -6,7 +6,7 @@ import { afterEach, expect, onTestFailed, test } from "vitest";
 import { scriptPath } from "../../kit/processes/builds.ts";
 import { cleanUp, TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { until } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Users } from "../sidecar-software/changes.ts";
 import { Deployment, type Instance } from "../sidecar-software/deployment.ts";
 import { rowsUnder } from "../sidecar-software/guide.ts";

@@ -8,8 +8,8 @@ import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { eventually, Service } from "../../sidecar/support.ts";
-import { there } from "../../there.ts";
+import { eventually, Service } from "../../cli/sidecar/support.ts";
+import { there } from "../../kit/there.ts";
 
 const COUNTER = [process.execPath, scriptPath("sidecar/counter.mjs")];
 const KEYS = Array.from({ length: 16 }, (_, n) => `k${n}`);

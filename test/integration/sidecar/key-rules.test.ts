@@ -6,7 +6,7 @@ import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { eventually, Service } from "../../sidecar/support.ts";
+import { eventually, Service } from "../../cli/sidecar/support.ts";
 
 const { verbs } = await RealCluster.start(1);
 

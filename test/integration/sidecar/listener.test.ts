@@ -7,10 +7,10 @@ import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import { checkPort } from "../../../src/cli/sidecar/process.ts";
 import { Listener, type ListenerOptions } from "../../../src/cli/sidecar/listener.ts";
-import { fleet, OPTIONS, send, webSocket } from "../../api/proxy/fleet.ts";
+import { fleet, OPTIONS, send, webSocket } from "../../library/api/proxy/fleet.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { eventually } from "../../sidecar/support.ts";
-import { there } from "../../there.ts";
+import { eventually } from "../../cli/sidecar/support.ts";
+import { there } from "../../kit/there.ts";
 import { holdFor, pace } from "../../kit/processes/waiting.ts";
 
 async function setUp(options: Partial<ListenerOptions> = {}) {

@@ -14,11 +14,11 @@ import { ServiceNode } from "../../../src/cli/sidecar/service-node.ts";
 import { StopTime } from "../../../src/library/node/life/stop-time.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
-import { Publisher } from "../../tls/published.ts";
+import { there } from "../../kit/there.ts";
+import { Pki } from "../../common/tls/pki.ts";
+import { Publisher } from "../../common/tls/published.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { eventually, Service } from "../../sidecar/support.ts";
+import { eventually, Service } from "../../cli/sidecar/support.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { holdFor } from "../../kit/processes/waiting.ts";
 

@@ -9,7 +9,7 @@ import {
 } from "../../../src/cli/sidecar/service-health.ts";
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { eventually, Service } from "../../sidecar/support.ts";
+import { eventually, Service } from "../../cli/sidecar/support.ts";
 import { quietWindow, stallFor } from "../../kit/processes/waiting.ts";
 
 function watch(upstream: { address: string }, options: Partial<ServiceHealthOptions> = {}) {

@@ -11,7 +11,7 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress, freeBasePort } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
 import { quietWindow, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { eventually, Service } from "../../sidecar/support.ts";
+import { eventually, Service } from "../../cli/sidecar/support.ts";
 
 const SUITABLE = "--kind hash --partitions 2 --data none --placement auto";
 const cluster = await RealCluster.start(1);

@@ -11,7 +11,7 @@ import type { RangeChange, RangeRecord } from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { holdFor, pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { believesMs, killOwner, makeRanges, type SoakOwner, startOwner } from "./owners.ts";
 
 const SECONDS = Number(process.env["SOAK_SECONDS"] ?? 24);

@@ -19,7 +19,7 @@ import { residentBytes } from "../../kit/processes/usage.ts";
 import { pace } from "../../kit/processes/waiting.ts";
 import type { Pipe } from "../../bench/load/pipe.ts";
 import { openRawPipe } from "../../bench/load/raw-pipe.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+import { SENT_AGAIN } from "../../kit/sent-again.ts";
 
 const REQUESTS = Number(process.env["SOAK_REQUESTS"] ?? 40_000);
 /** The short form compacts as often as the long one does with the usual bounds. */

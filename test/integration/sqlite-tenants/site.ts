@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { type Running, startProgram } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

@@ -5,7 +5,7 @@ import type { Client } from "../../../src/library/client/client.ts";
 import type { Owner } from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { untilMore } from "../../kit/processes/waiting.ts";
 
 const SHARD = 1;

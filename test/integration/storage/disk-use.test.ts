@@ -9,8 +9,8 @@ import {
   positionOf,
   replicaOf,
   stepOf,
-} from "../../conformance/log-steps.ts";
-import { createStore, openStore, submitAndWait } from "../../storage/level-harness.ts";
+} from "../../kit/conformance/log-steps.ts";
+import { createStore, openStore, submitAndWait } from "../../directory/storage/level-harness.ts";
 import { withTempDir } from "../../kit/folders.ts";
 
 const MIB = 2 ** 20;

@@ -12,7 +12,7 @@ import {
   positionOf,
   replicaOf,
   stepOf,
-} from "../../conformance/log-steps.ts";
+} from "../../kit/conformance/log-steps.ts";
 import {
   createStore,
   EXPECTED,
@@ -20,7 +20,7 @@ import {
   openStore,
   storageErrorOf,
   submitAndWait,
-} from "../../storage/level-harness.ts";
+} from "../../directory/storage/level-harness.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { until } from "../../kit/processes/waiting.ts";

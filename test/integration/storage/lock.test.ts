@@ -1,7 +1,7 @@
 import { appendFileSync, cpSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { openStore, storageErrorOf, withUsedStore } from "../../storage/level-harness.ts";
+import { openStore, storageErrorOf, withUsedStore } from "../../directory/storage/level-harness.ts";
 import { startLoneServer } from "../cli/lone-server.ts";
 import { testFolder } from "../../kit/folders.ts";
 import { BINARY, ROOT } from "../../kit/processes/builds.ts";

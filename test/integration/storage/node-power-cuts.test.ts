@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { WrittenFile } from "../../../src/library/level/written.ts";
-import { CRASHES } from "../../disk/faults.ts";
-import { NODE_STORES } from "../../disk/node-stores.ts";
-import { programOf } from "../../disk/processes.ts";
-import { NONE, ReplayedDisk, writeImage } from "../../disk/replayed-disk.ts";
-import { record } from "../../disk/strace.ts";
-import { hashOf } from "../../disk/trial.ts";
+import { CRASHES } from "../../chaos/disk/faults.ts";
+import { NODE_STORES } from "../../chaos/disk/node-stores.ts";
+import { programOf } from "../../chaos/disk/processes.ts";
+import { NONE, ReplayedDisk, writeImage } from "../../chaos/disk/replayed-disk.ts";
+import { record } from "../../chaos/disk/strace.ts";
+import { hashOf } from "../../chaos/disk/trial.ts";
 import { testFolder } from "../../kit/folders.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 function lifeOf(name: string) {
   const root = join(realpathSync(testFolder()), "life");

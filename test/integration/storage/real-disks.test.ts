@@ -1,8 +1,8 @@
 // The short form of `npm run disks`.
 import { expect, test } from "vitest";
-import { FACTS } from "../../disk/facts.ts";
-import { PLANTED, tryPlanted } from "../../disk/planted.ts";
-import { Trial } from "../../disk/trial.ts";
+import { FACTS } from "../../chaos/disk/facts.ts";
+import { PLANTED, tryPlanted } from "../../chaos/disk/planted.ts";
+import { Trial } from "../../chaos/disk/trial.ts";
 
 test.each(Object.entries(FACTS))("the installed LevelDB shows fact %s", async (_, show) => {
   const { isReproduced, what } = await show();

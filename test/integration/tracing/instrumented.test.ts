@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../../src/index.ts";
-import { send, webSocket } from "../../api/proxy/fleet.ts";
+import { send, webSocket } from "../../library/api/proxy/fleet.ts";
 import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";

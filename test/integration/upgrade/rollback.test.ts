@@ -14,7 +14,7 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import { demoNodeWithStore, NodeGroup } from "../../kit/processes/nodes.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { type Load, startLoad } from "./load.ts";
 
 const IDS = [1, 2, 3];

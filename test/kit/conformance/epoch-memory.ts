@@ -7,10 +7,10 @@
 import { cpSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import type { EpochMemory, RememberedEpoch } from "../../src/library/fence/epochs/epochs.ts";
-import { errorOf, span } from "../client/support.ts";
-import { testFolder, withTempDir } from "../kit/folders.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { EpochMemory, RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
+import { errorOf, span } from "../../library/client/support.ts";
+import { testFolder, withTempDir } from "../folders.ts";
 
 /** As one process has it open. */
 export interface OpenMemory extends EpochMemory {

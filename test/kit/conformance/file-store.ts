@@ -4,8 +4,8 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { type Bytes, bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type FileStore, publishWhole } from "../../src/common/disk/files.ts";
+import { type Bytes, bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type FileStore, publishWhole } from "../../../src/common/disk/files.ts";
 
 export function describeFileStore(
   name: string,

@@ -3,10 +3,10 @@
  * and for each moment since the last check the state that a crash may leave.
  */
 
-import type { GroupId, LogIndex, ReplicaId, Term } from "../../src/common/base/brands.ts";
-import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Prng } from "../../src/common/base/prng.ts";
-import { type Configuration, configurationOf } from "../../src/directory/raft/configuration.ts";
+import type { GroupId, LogIndex, ReplicaId, Term } from "../../../src/common/base/brands.ts";
+import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type Configuration, configurationOf } from "../../../src/directory/raft/configuration.ts";
 import {
   type Entry,
   type HardState,
@@ -14,9 +14,9 @@ import {
   LOG_START,
   type LogPosition,
   type SnapshotPoint,
-} from "../../src/directory/raft/types.ts";
-import type { DurableStep, LoadedReplica } from "../../src/directory/replica/ports.ts";
-import { logEntry } from "../kit/values.ts";
+} from "../../../src/directory/raft/types.ts";
+import type { DurableStep, LoadedReplica } from "../../../src/directory/replica/ports.ts";
+import { logEntry } from "../values.ts";
 
 export interface TestReplica {
   readonly group: GroupId;

@@ -2,13 +2,13 @@
  * What every LogStore must do, as tests that run on any implementation.
  *
  * A harness creates, reopens and kills stores; the memory store and the one on LevelDB each bring
- * their own (test/testing/memory-log-store.test.ts, test/storage/log/log-store.test.ts).
+ * their own (test/testing/memory-log-store.test.ts, test/directory/storage/log/log-store.test.ts).
  */
 
 import { describe, expect, test } from "vitest";
-import { InvariantError } from "../../src/common/base/assert.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import type { DurableStep, LoadedReplica, LogStore } from "../../src/directory/replica/ports.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { DurableStep, LoadedReplica, LogStore } from "../../../src/directory/replica/ports.ts";
 import {
   describeReplicas,
   entryOf,

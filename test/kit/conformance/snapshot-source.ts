@@ -2,13 +2,19 @@
  * What a replica's fetcher relies on from any SnapshotSource: whole, contiguous bytes of the file
  * that was asked for, and an end, one way or the other.
  *
- * Run on net/ over gRPC (test/net/snapshots.test.ts) and on testing/memory/memory-snapshots.ts.
+ * Run on net/ over gRPC (test/directory/net/snapshots.test.ts) and on testing/memory/memory-snapshots.ts.
  */
 
 import { afterEach, expect, test } from "vitest";
-import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../src/common/base/brands.ts";
-import type { SnapshotName, SnapshotSource } from "../../src/directory/replica/ports.ts";
-import type { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
+import type {
+  GroupId,
+  LogIndex,
+  LogTimeMs,
+  ServerId,
+  Term,
+} from "../../../src/common/base/brands.ts";
+import type { SnapshotName, SnapshotSource } from "../../../src/directory/replica/ports.ts";
+import type { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
 
 export interface SnapshotServers {
   /** Server 1's, which asks. */

@@ -2,13 +2,13 @@
  * What replicas rely on from any SnapshotStore: files that are whole or not there, transfers that
  * go on where they stood, removals that spare what is open and what was named.
  *
- * Run on storage/ with real files (test/storage/snapshot-conformance.test.ts) and on
+ * Run on storage/ with real files (test/directory/storage/snapshot-conformance.test.ts) and on
  * testing/memory/memory-snapshots.ts.
  */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import type { SnapshotName, SnapshotStore } from "../../src/directory/replica/ports.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { SnapshotName, SnapshotStore } from "../../../src/directory/replica/ports.ts";
 import { expectSameBytes, nameAt } from "./snapshot-source.ts";
 
 export interface StoreContext {

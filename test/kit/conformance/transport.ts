@@ -2,18 +2,18 @@
  * What raft and its hosts rely on from any Transport and Forwarder. Messages may be lost or
  * delayed; what is delivered is what was sent, by whom it says, to whom it was sent.
  *
- * Run on net/ over gRPC (test/net/conformance.test.ts) and on testing/memory/memory-transport.ts.
+ * Run on net/ over gRPC (test/directory/net/conformance.test.ts) and on testing/memory/memory-transport.ts.
  */
 
 import { afterEach, expect, test } from "vitest";
-import type { LogIndex, ServerId } from "../../src/common/base/brands.ts";
+import type { LogIndex, ServerId } from "../../../src/common/base/brands.ts";
 import type {
   ForwardAnswer,
   ForwardCall,
   Forwarder,
   Transport,
-} from "../../src/directory/replica/ports.ts";
-import type { TransportEvents } from "../../src/directory/replica/ports.ts";
+} from "../../../src/directory/replica/ports.ts";
+import type { TransportEvents } from "../../../src/directory/replica/ports.ts";
 import {
   append,
   heartbeat,
@@ -21,7 +21,7 @@ import {
   NOT_LEADER,
   type TestServer,
   until,
-} from "../integration/net/support.ts";
+} from "../../integration/net/support.ts";
 
 export interface ConformanceServer {
   readonly self: ServerId;

@@ -1,7 +1,7 @@
 /** A group of storage nodes of any build, each in a process of its own. */
 
 import path from "node:path";
-import { there } from "../../there.ts";
+import { there } from "../there.ts";
 import { type Build, TODAY } from "./builds.ts";
 import type { Running, StartOptions } from "./child.ts";
 import { freeAddress } from "./ports.ts";

@@ -40,7 +40,7 @@ import { MemoryNetwork } from "../../../src/testing/memory/memory-transport.ts";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import type { Refusal, RequestId } from "../../../src/common/wire/api.ts";
-import { there } from "../../there.ts";
+import { there } from "../there.ts";
 import { EXCLUSIVE_RANGES, QUIET } from "../values.ts";
 import { FINISH_WITHIN_MS, hasSettled } from "./time.ts";
 

@@ -8,7 +8,7 @@ import { CoordinationError } from "../../../src/library/client/errors.ts";
 import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import type { RangeRecord } from "../../../src/common/wire/api.ts";
 import type { CliRun } from "../../cli/run-cli.ts";
-import { there } from "../../there.ts";
+import { there } from "../there.ts";
 import { listRequest } from "./calls.ts";
 import { startCommand, type Terminal } from "./cli.ts";
 import { cadastreOf, VirtualClients } from "./clients.ts";

@@ -1,7 +1,7 @@
 // Steady requests to the real storage nodes of a virtual cluster, and the load that they add up to.
 import type { KeyspaceOptions } from "../../../src/library/connect/keyspace-terms.ts";
 import type { Routes } from "../../../src/library/routes/routes.ts";
-import { there } from "../../there.ts";
+import { there } from "../there.ts";
 import type { VirtualNodes } from "./nodes.ts";
 
 /** By key: its requests per second. */

@@ -12,7 +12,7 @@ import type {
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
 import type { Descriptor, Move, StartMoveRequest } from "../../../src/common/wire/api.ts";
-import { there } from "../../there.ts";
+import { there } from "../there.ts";
 import { keepRunning, pass } from "./time.ts";
 
 export const LEASE_MS = 3_000;

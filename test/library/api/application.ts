@@ -1,5 +1,5 @@
 // An automatically placed keyspace with nodes that record what their application sees.
-import { failed } from "../../src/index.ts";
+import { failed } from "../../../src/index.ts";
 import type {
   ForwardTarget,
   JoinOptions,
@@ -7,10 +7,10 @@ import type {
   Refusal,
   Result,
   Routes,
-} from "../../src/index.ts";
-import { refusal } from "../../src/library/client/index.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { World } from "../kit/virtual/world.ts";
+} from "../../../src/index.ts";
+import { refusal } from "../../../src/library/client/index.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 export class Application extends World {
   readonly log: string[] = [];

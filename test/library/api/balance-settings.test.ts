@@ -1,6 +1,6 @@
 // `balanceBy` and `splitBytes` as settings of a keyspace, through the library and the CLI.
 import { expect, test } from "vitest";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 
 const BY_LOAD = { balanceBy: "load", splitBytes: 2 ** 40 } as const;
 

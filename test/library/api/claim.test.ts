@@ -1,7 +1,7 @@
 // The cluster id in a claim, and the addresses that a node may advertise.
 import { expect, test } from "vitest";
-import { foreignClaim, headersToClaim, isAddress } from "../../src/library/request/claim.ts";
-import { World } from "../kit/virtual/world.ts";
+import { foreignClaim, headersToClaim, isAddress } from "../../../src/library/request/claim.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 test("an address has a port that exists, and brackets around an IPv6 host", () => {
   const good = ["a:0", "kv_0.kv.svc:65535", "127.0.0.1:80", "[::1]:80", "[::ffff:127.0.0.1]:80"];

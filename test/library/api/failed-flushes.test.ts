@@ -1,10 +1,10 @@
 // Flushes that fail or hang (law 56). Balancing keeps the range with its state, and a stop or a
 // drain gives the state up and says so.
 import { describe, expect, test } from "vitest";
-import type { KeyspaceOptions, OwnedRange } from "../../src/index.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import type { KeyspaceOptions, OwnedRange } from "../../../src/index.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { latch } from "../../kit/virtual/time.ts";
+import { there } from "../../kit/there.ts";
 import { Application } from "./application.ts";
 
 /** Node "a" has both ranges and this flush, and balancing wants one of them for node "b". */

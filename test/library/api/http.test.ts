@@ -2,19 +2,19 @@
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
-import { httpForwarder } from "../../src/library/http/forward.ts";
-import { receiptToResponse } from "../../src/library/http/response.ts";
-import { toStorable } from "../../src/library/request/results.ts";
+import { httpForwarder } from "../../../src/library/http/forward.ts";
+import { receiptToResponse } from "../../../src/library/http/response.ts";
+import { toStorable } from "../../../src/library/request/results.ts";
 import {
   type HttpHandler,
   type HttpOptions,
   ok,
   Rejection,
   type StorageNode,
-} from "../../src/index.ts";
-import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { LEASE_MS, World } from "../kit/virtual/world.ts";
+} from "../../../src/index.ts";
+import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
+import { latch } from "../../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../../kit/virtual/world.ts";
 
 type Handler = HttpHandler<{ method?: string | undefined; url?: string | undefined }>;
 type Serve = (node: StorageNode, handler: Handler, options?: HttpOptions) => Promise<unknown>;

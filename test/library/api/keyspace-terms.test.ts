@@ -1,8 +1,8 @@
 // What `ensureKeyspace` says when the keyspace exists with other terms.
 import { expect, test } from "vitest";
-import type { KeyspaceOptions } from "../../src/index.ts";
-import { World } from "../kit/virtual/world.ts";
-import { processWarnings } from "../warnings.ts";
+import type { KeyspaceOptions } from "../../../src/index.ts";
+import { World } from "../../kit/virtual/world.ts";
+import { processWarnings } from "../../kit/warnings.ts";
 
 const MANY = Array.from({ length: 150 }, (_, at) => `k${at}`);
 

@@ -1,8 +1,8 @@
 // A program reads the records of its own keyspaces, however many others the cluster has.
 import { expect, test, vi } from "vitest";
-import type { ListKeyspacesAnswer } from "../../src/common/wire/api.ts";
-import type { Cadastre } from "../../src/index.ts";
-import { World } from "../kit/virtual/world.ts";
+import type { ListKeyspacesAnswer } from "../../../src/common/wire/api.ts";
+import type { Cadastre } from "../../../src/index.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 const SPAN = { startKey: Buffer.from("a"), endKey: undefined };
 const NODE = { id: "a", address: "a:80", dataDir: "a" };

@@ -1,13 +1,13 @@
 // Partition numbers through splits, merges, shard splits and restores.
 import { expect, test } from "vitest";
-import { partitionOf } from "../../src/library/work/worker.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import type { KeyspaceRecord } from "../../src/common/wire/api.ts";
-import { splitShard, STOPPED } from "../backup/operator.ts";
-import { backupOf, restore } from "../backup/support.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { partitionOf } from "../../../src/library/work/worker.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
+import { splitShard, STOPPED } from "../../directory/backup/operator.ts";
+import { backupOf, restore } from "../../directory/backup/support.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 
 const RANGES = { partitions: undefined, splitAt: ["g", "m", "t"], placement: "manual" } as const;
 

@@ -1,7 +1,7 @@
 // The `cadastre` entry point with automatic placement, where no test grants anything.
 import { expect, test } from "vitest";
-import type { KeyspaceOptions, OwnedRange, StorageNode } from "../../src/index.ts";
-import { LEASE_MS, World } from "../kit/virtual/world.ts";
+import type { KeyspaceOptions, OwnedRange, StorageNode } from "../../../src/index.ts";
+import { LEASE_MS, World } from "../../kit/virtual/world.ts";
 
 const AUTO = { partitions: 6, placement: "auto" } as const;
 const KEYS = Array.from({ length: 30 }, (_, at) => `key-${at}`);

@@ -1,8 +1,8 @@
 // What programs written against 0.2.0 may do, beyond what the types of that release show.
 import { expect, test } from "vitest";
-import { connect, ok } from "../../src/index.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { World } from "../kit/virtual/world.ts";
+import { connect, ok } from "../../../src/index.ts";
+import { latch } from "../../kit/virtual/time.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 test("a program may attach its own signal to a context, and its own token to a range", async () => {
   const { node, world } = await World.withNode();

@@ -1,10 +1,10 @@
 // A process is given only the keyspaces that it has asked for (law 55).
 import { expect, onTestFinished, test } from "vitest";
-import type { Cadastre, JoinOptions } from "../../src/index.ts";
-import { type SeatOptions, takeSeat } from "../../src/library/fence/index.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { World } from "../kit/virtual/world.ts";
+import type { Cadastre, JoinOptions } from "../../../src/index.ts";
+import { type SeatOptions, takeSeat } from "../../../src/library/fence/index.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 const TERMS = { partitions: 4, data: "shared", leaseMs: 3_000 } as const;
 

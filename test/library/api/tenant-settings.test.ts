@@ -1,10 +1,10 @@
 // A keyspace's tenant settings through the library and the CLI, on whole servers.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { KeyspaceRecord } from "../../src/common/wire/api.ts";
-import { backupOf, restore } from "../backup/support.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
+import { backupOf, restore } from "../../directory/backup/support.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../kit/there.ts";
 
 const keyspace = "kv";
 

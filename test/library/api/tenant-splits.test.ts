@@ -1,16 +1,16 @@
 // Automatic splits of a keyspace with tenants, on whole servers and real storage nodes.
 import { runInNewContext } from "node:vm";
 import { expect, test, vi } from "vitest";
-import { type Bytes, compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { spanContains } from "../../src/common/base/span.ts";
-import { tupleToKey } from "../../src/common/keys/composite/tuple.ts";
-import type { DecideBounds } from "../../src/library/fence/group/wishes.ts";
-import type { KeyspaceOptions } from "../../src/library/connect/keyspace-terms.ts";
-import { readPage } from "../docs/pages.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { MoverWorld, textOf } from "../mover/world.ts";
-import { there } from "../there.ts";
+import { type Bytes, compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
+import { tupleToKey } from "../../../src/common/keys/composite/tuple.ts";
+import type { DecideBounds } from "../../../src/library/fence/group/wishes.ts";
+import type { KeyspaceOptions } from "../../../src/library/connect/keyspace-terms.ts";
+import { readPage } from "../../docs/pages.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { MoverWorld, textOf } from "../replication/world.ts";
+import { there } from "../../kit/there.ts";
 
 const keyspace = "kv";
 const TENANTS = Array.from({ length: 41 }, (_, at) => `t${100 + at}`);

@@ -1,15 +1,15 @@
 // What the HTTP and gRPC transports owe to the route cache during one attempt.
 import type { RequestListener } from "node:http";
 import { expect, test, vi } from "vitest";
-import { sendRequest } from "../../src/library/http/fetch.ts";
-import { prepareRequest } from "../../src/library/http/prepare.ts";
-import { toRoutedResponse as present } from "../../src/library/http/received.ts";
-import { ANSWERED_HEADER } from "../../src/library/http/response.ts";
-import { callTarget } from "../../src/library/routes/routes.ts";
-import { Attempt } from "../../src/library/client/routing/attempts/attempt.ts";
-import { VirtualClock } from "../../src/testing/index.ts";
-import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";
-import { latch } from "../kit/virtual/time.ts";
+import { sendRequest } from "../../../src/library/http/fetch.ts";
+import { prepareRequest } from "../../../src/library/http/prepare.ts";
+import { toRoutedResponse as present } from "../../../src/library/http/received.ts";
+import { ANSWERED_HEADER } from "../../../src/library/http/response.ts";
+import { callTarget } from "../../../src/library/routes/routes.ts";
+import { Attempt } from "../../../src/library/client/routing/attempts/attempt.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
+import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
+import { latch } from "../../kit/virtual/time.ts";
 
 const claim = { keyspace: "kv", key: Buffer.from("apple"), epoch: 1 };
 const TO = { address: "a:80", timeoutMs: 60_000, claim } as never;

@@ -1,8 +1,8 @@
 // Each entry point warns once of an unknown option and still runs. The layers below it stay quiet.
 import { expect, test } from "vitest";
-import { connect as connectClient } from "../../src/library/client/grpc/index.ts";
-import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
-import { RequestQueue } from "../../src/library/fence/index.ts";
+import { connect as connectClient } from "../../../src/library/client/grpc/index.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { RequestQueue } from "../../../src/library/fence/index.ts";
 import {
   type Cadastre,
   connect,
@@ -10,11 +10,11 @@ import {
   ok,
   type Routes,
   type StorageNode,
-} from "../../src/index.ts";
-import { spansOf } from "../../src/common/keys/index.ts";
-import { createTestCluster, MemoryStore, VirtualClock } from "../../src/testing/index.ts";
-import { World } from "../kit/virtual/world.ts";
-import { processWarnings } from "../warnings.ts";
+} from "../../../src/index.ts";
+import { spansOf } from "../../../src/common/keys/index.ts";
+import { createTestCluster, MemoryStore, VirtualClock } from "../../../src/testing/index.ts";
+import { World } from "../../kit/virtual/world.ts";
+import { processWarnings } from "../../kit/warnings.ts";
 
 type Parts = {
   cadastre: Cadastre;

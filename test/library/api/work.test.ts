@@ -1,7 +1,12 @@
 // Workers: one call for each owned range, which never overlaps another call for the same keys.
 import { expect, test } from "vitest";
-import { spansOverlap } from "../../src/common/base/span.ts";
-import type { KeyspaceOptions, WorkContext, WorkFunction, WorkOptions } from "../../src/index.ts";
+import { spansOverlap } from "../../../src/common/base/span.ts";
+import type {
+  KeyspaceOptions,
+  WorkContext,
+  WorkFunction,
+  WorkOptions,
+} from "../../../src/index.ts";
 import { Application } from "./application.ts";
 
 const AGREES = { decideBounds: () => ({ kind: "agreed" }) } as const;

@@ -1,11 +1,11 @@
 // The retry table: what follows each reason, for reads and mutations, and how long it goes on.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { GroupId, Incarnation } from "../../src/common/base/brands.ts";
-import type { CallOptions } from "../../src/library/client/calls/call.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { CoordinationError } from "../../src/library/client/errors.ts";
-import { type Reason, type ReasonRow, REASONS } from "../../src/common/wire/errors.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { GroupId, Incarnation } from "../../../src/common/base/brands.ts";
+import type { CallOptions } from "../../../src/library/client/calls/call.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import { type Reason, type ReasonRow, REASONS } from "../../../src/common/wire/errors.ts";
 import { answer, errorOf, FakeNetwork, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1", "b:1", "c:1"];

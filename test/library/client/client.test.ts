@@ -1,11 +1,11 @@
 // Request ids, floors and what the client fills in.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { GroupId, Revision } from "../../src/common/base/brands.ts";
-import { ok } from "../../src/common/base/result.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import type { RequestId } from "../../src/common/wire/api.ts";
-import { registration } from "../kit/values.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { RequestId } from "../../../src/common/wire/api.ts";
+import { registration } from "../../kit/values.ts";
 import { type Answer, idsOf, ITEM } from "./support.ts";
 import { answer, errorOf, FakeNetwork, header, refuse, status } from "./support.ts";
 

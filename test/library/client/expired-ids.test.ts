@@ -1,9 +1,9 @@
 // What the client does about ids that a group no longer remembers, and so that it need not (law 5).
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { GroupId, Revision } from "../../src/common/base/brands.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import type { GetStatusRequest, RequestId } from "../../src/common/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { GetStatusRequest, RequestId } from "../../../src/common/wire/api.ts";
 import {
   type Answer,
   answer,

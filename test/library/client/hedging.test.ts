@@ -1,9 +1,9 @@
 // A call to a silent server is also sent to another one, once, and only where that is harmless.
 import { expect, test } from "vitest";
-import type { GroupId, Incarnation } from "../../src/common/base/brands.ts";
-import type { CallOptions } from "../../src/library/client/calls/call.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { there } from "../there.ts";
+import type { GroupId, Incarnation } from "../../../src/common/base/brands.ts";
+import type { CallOptions } from "../../../src/library/client/calls/call.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { there } from "../../kit/there.ts";
 import {
   type Answer,
   answer,

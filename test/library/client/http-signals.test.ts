@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { httpToSignal, refusalToHttp } from "../../src/library/client/http-signals.ts";
-import type { Refusal } from "../../src/common/wire/api.ts";
-import { REASON_NAMES, reasonRow } from "../../src/common/wire/errors.ts";
-import { descriptor } from "../wire/arbitraries/arbitraries.ts";
+import { httpToSignal, refusalToHttp } from "../../../src/library/client/http-signals.ts";
+import type { Refusal } from "../../../src/common/wire/api.ts";
+import { REASON_NAMES, reasonRow } from "../../../src/common/wire/errors.ts";
+import { descriptor } from "../../common/wire/arbitraries/arbitraries.ts";
 import { record, refusal } from "./support.ts";
 
 const ADDRESS = "10.0.0.1:7600";

@@ -1,7 +1,7 @@
 // The table of a watch, and the tiling check.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { RangeTable } from "../kit/range-table.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { RangeTable } from "../../kit/range-table.ts";
 import { change, changesFrame, record, snapshotFrame, span } from "./support.ts";
 
 const LEFT = record({ id: "r1", end: "m" });

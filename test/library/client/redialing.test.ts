@@ -1,16 +1,16 @@
 // Which silent connections the client replaces, and which it keeps, in virtual time (law 43).
 import { expect, onTestFinished, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { ok } from "../../src/common/base/result.ts";
-import { LeaderSearch } from "../../src/library/client/calls/leader-search.ts";
-import type { ServerChannel } from "../../src/library/client/channel.ts";
-import { Client } from "../../src/library/client/client.ts";
-import { calledServices } from "../kit/faults/called-services.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import type { CallContext } from "../../src/common/wire/api-services.ts";
-import { finish, hasSettled, pass } from "../kit/virtual/time.ts";
-import { SENT_AGAIN } from "../sent-again.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { LeaderSearch } from "../../../src/library/client/calls/leader-search.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { Client } from "../../../src/library/client/client.ts";
+import { calledServices } from "../../kit/faults/called-services.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { CallContext } from "../../../src/common/wire/api-services.ts";
+import { finish, hasSettled, pass } from "../../kit/virtual/time.ts";
+import { SENT_AGAIN } from "../../kit/sent-again.ts";
 import { type Answer, answer, progressFrame, refuse, snapshotFrame, status } from "./support.ts";
 
 interface Line {

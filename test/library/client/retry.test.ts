@@ -1,9 +1,9 @@
 // The retry helper keeps to its delays, ends with its signal, and leaves no timer behind.
 import { expect, test } from "vitest";
-import { Prng } from "../../src/common/base/prng.ts";
-import { DELAYS, Retry, type Round } from "../../src/library/client/retry.ts";
-import { Waker } from "../../src/library/client/wait.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { DELAYS, Retry, type Round } from "../../../src/library/client/retry.ts";
+import { Waker } from "../../../src/library/client/wait.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 test("an attempt is repeated with doubling delays until it has a result, even false", async () => {
   const timers = new VirtualClock();

@@ -1,8 +1,8 @@
 // A scan proves that it has shown every range of the span, or throws.
 import { expect, test } from "vitest";
-import { ok } from "../../src/common/base/result.ts";
-import type { ScanInput } from "../../src/library/client/scan.ts";
-import type { HashFunction, KeyspaceRecord, RangeRecord } from "../../src/common/wire/api.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { ScanInput } from "../../../src/library/client/scan.ts";
+import type { HashFunction, KeyspaceRecord, RangeRecord } from "../../../src/common/wire/api.ts";
 import { FakeNetwork, header, type RecordFields, record, refuse, span } from "./support.ts";
 
 interface Page {

@@ -1,15 +1,15 @@
 /** The client's choice of a server, and how it follows the membership. */
 
 import { expect, test, vi } from "vitest";
-import type { GroupId, MonotonicMs } from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { Servers } from "../../src/library/client/servers.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import { ok } from "../../src/common/base/result.ts";
-import { currentEndpoints } from "../../src/library/client/client.ts";
-import { finish, pass } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import type { GroupId, MonotonicMs } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { Servers } from "../../../src/library/client/servers.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { currentEndpoints } from "../../../src/library/client/client.ts";
+import { finish, pass } from "../../kit/virtual/time.ts";
+import { there } from "../../kit/there.ts";
 import { FakeNetwork, header, refuse } from "./support.ts";
 
 test("a server that failed only for a dead shard is preferred to a silent one (law 41)", () => {

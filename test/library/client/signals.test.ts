@@ -1,8 +1,8 @@
 // The contract with clients of storage nodes: every reason, and the one thing that follows it.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type NextStep, nextStep, type UsedMapping } from "../../src/library/client/signals.ts";
-import { type Reason, REASON_NAMES } from "../../src/common/wire/errors.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type NextStep, nextStep, type UsedMapping } from "../../../src/library/client/signals.ts";
+import { type Reason, REASON_NAMES } from "../../../src/common/wire/errors.ts";
 import { record, refusal } from "./support.ts";
 
 const USED: UsedMapping = {

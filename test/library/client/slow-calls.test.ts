@@ -1,10 +1,10 @@
 // A call's waits follow measured answers, and leave out the caller's own pauses (law 43).
 import { expect, test } from "vitest";
-import type { GroupId, Incarnation } from "../../src/common/base/brands.ts";
-import type { CallOptions } from "../../src/library/client/calls/call.ts";
-import { despiteLoad } from "../../src/library/client/until-available.ts";
-import { ProcessClock } from "../kit/virtual/process-clock.ts";
-import { there } from "../there.ts";
+import type { GroupId, Incarnation } from "../../../src/common/base/brands.ts";
+import type { CallOptions } from "../../../src/library/client/calls/call.ts";
+import { despiteLoad } from "../../../src/library/client/until-available.ts";
+import { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { there } from "../../kit/there.ts";
 import { inSteps, slowWays } from "./slow-ways.ts";
 import { answer, errorOf, FakeNetwork, refuse } from "./support.ts";
 

@@ -1,8 +1,8 @@
 // Slow and lossy ways to fake servers, as a process with pauses meets them: after a pause its
 // timers run first, and then it reads what has arrived.
-import { afterListening } from "../../src/library/client/calls/own-time.ts";
-import type { ProcessClock } from "../kit/virtual/process-clock.ts";
-import { there } from "../there.ts";
+import { afterListening } from "../../../src/library/client/calls/own-time.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { there } from "../../kit/there.ts";
 import { type FakeNetwork, refuse } from "./support.ts";
 
 /** The time of a call there and back, read when it is sent. Infinity: it is lost. */

@@ -1,6 +1,6 @@
 // Concurrent calls share the status reads that come before them.
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
 import { answer, errorOf, FakeNetwork, status } from "./support.ts";
 
 const ADDRESSES = ["a:1"];

@@ -7,20 +7,20 @@ import type {
   Revision,
   ServerId,
   Term,
-} from "../../src/common/base/brands.ts";
-import { type Bytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { failed, ok, type Result } from "../../src/common/base/result.ts";
-import type { Span } from "../../src/common/base/span.ts";
-import type { ServerChannel } from "../../src/library/client/channel.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { calledServices } from "../kit/faults/called-services.ts";
-import type { ProcessClock } from "../kit/virtual/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import type { CallContext } from "../../src/common/wire/api-services.ts";
-import type * as api from "../../src/common/wire/api.ts";
-import type { Reason } from "../../src/common/wire/errors.ts";
-import { clientOf } from "../kit/virtual/clients.ts";
-import { grantItem } from "../kit/values.ts";
+} from "../../../src/common/base/brands.ts";
+import { type Bytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { calledServices } from "../../kit/faults/called-services.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { CallContext } from "../../../src/common/wire/api-services.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { Reason } from "../../../src/common/wire/errors.ts";
+import { clientOf } from "../../kit/virtual/clients.ts";
+import { grantItem } from "../../kit/values.ts";
 
 export interface RecordedCall {
   readonly address: string;

@@ -1,8 +1,8 @@
 // Waiting leaves nothing behind: no timer, no listener.
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import { limited, linkAborts, sleep, Waker } from "../../src/library/client/wait.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { limited, linkAborts, sleep, Waker } from "../../../src/library/client/wait.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 function listeners(signal: AbortSignal): number {
   return getEventListeners(signal, "abort").length;

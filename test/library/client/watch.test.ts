@@ -1,11 +1,16 @@
 // A watch over many streams: no gap, no repeat, nothing half, and a dead stream is noticed.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToUtf8 } from "../../src/common/base/bytes.ts";
-import { failed, ok, type Result } from "../../src/common/base/result.ts";
-import type { WatchInput } from "../../src/library/client/requests.ts";
-import type { WatchOptions } from "../../src/library/client/watch/watch.ts";
-import type { RangeRecord, Refusal, WatchFrame, WatchRequest } from "../../src/common/wire/api.ts";
+import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import type { WatchInput } from "../../../src/library/client/requests.ts";
+import type { WatchOptions } from "../../../src/library/client/watch/watch.ts";
+import type {
+  RangeRecord,
+  Refusal,
+  WatchFrame,
+  WatchRequest,
+} from "../../../src/common/wire/api.ts";
 import {
   answer,
   change,

@@ -1,19 +1,19 @@
 // The client's window, against a fake server in virtual time (laws 41 and 43).
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { ok } from "../../src/common/base/result.ts";
-import type { CallOptions } from "../../src/library/client/calls/call.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { CoordinationError } from "../../src/library/client/errors.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { CallOptions } from "../../../src/library/client/calls/call.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 import {
   CallWindow,
   WAITING_CALLS_MAX,
   WINDOW_CALLS,
-} from "../../src/library/client/calls/window.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import type { RequestId } from "../../src/common/wire/api.ts";
-import { finish } from "../kit/virtual/time.ts";
+} from "../../../src/library/client/calls/window.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { RequestId } from "../../../src/common/wire/api.ts";
+import { finish } from "../../kit/virtual/time.ts";
 import { type Answer, answer, FakeNetwork, header, ITEM, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1"];

@@ -1,7 +1,7 @@
 // Mode affinity: while the directory is away, owners go on serving on the last map, and say so (law
 // 14). Whoever hears from the directory, or has not asked it for a while, stops as everybody does.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { slowWays } from "../client/slow-ways.ts";
 import { ADDRESSES, FakeDirectory, type SeatedWorld } from "./fake-directory.ts";
 import { LEASE_MS } from "./service-model.ts";

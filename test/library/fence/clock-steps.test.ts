@@ -1,8 +1,8 @@
 // What an owner's guard makes of clocks that stop or are set (law 18).
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { OwnerClock } from "../../src/library/fence/process/owner-clock.ts";
-import type { Seat } from "../../src/library/fence/seat.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { OwnerClock } from "../../../src/library/fence/process/owner-clock.ts";
+import type { Seat } from "../../../src/library/fence/seat.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { LEASE_MS } from "./service-model.ts";
 import { epoch } from "./support.ts";

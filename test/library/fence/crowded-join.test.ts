@@ -1,14 +1,14 @@
 /** A registration outlasts its default deadline only while the servers are crowded. */
 
 import { expect, test } from "vitest";
-import { failed, ok } from "../../src/common/base/result.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import { registerProcess } from "../../src/library/fence/registration.ts";
-import { calledServices } from "../kit/faults/called-services.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { registration } from "../kit/values.ts";
-import { clientOf } from "../kit/virtual/clients.ts";
-import { finish, pass } from "../kit/virtual/time.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import { registerProcess } from "../../../src/library/fence/registration.ts";
+import { calledServices } from "../../kit/faults/called-services.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { registration } from "../../kit/values.ts";
+import { clientOf } from "../../kit/virtual/clients.ts";
+import { finish, pass } from "../../kit/virtual/time.ts";
 
 test.each([
   [3_000, undefined, 290, "joined"],

@@ -1,12 +1,12 @@
 // The service model behind fake servers: a directory for one storage node, n1, whose log time is
 // the network's clock. Addresses can be cut off; a cut server does not answer.
-import type { Epoch, Incarnation } from "../../src/common/base/brands.ts";
-import { ok, type Result } from "../../src/common/base/result.ts";
-import { spanContains } from "../../src/common/base/span.ts";
-import { type Seat, takeSeat } from "../../src/library/fence/seat.ts";
-import type { SeatOptions } from "../../src/library/fence/seat-options.ts";
-import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
-import type * as api from "../../src/common/wire/api.ts";
+import type { Epoch, Incarnation } from "../../../src/common/base/brands.ts";
+import { ok, type Result } from "../../../src/common/base/result.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
+import { type Seat, takeSeat } from "../../../src/library/fence/seat.ts";
+import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
+import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { type Answer, FakeNetwork, header, refuse, status } from "../client/support.ts";
 import { ServiceModel } from "./service-model.ts";
 import { MemoryEpochs, ms } from "./support.ts";

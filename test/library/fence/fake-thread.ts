@@ -1,12 +1,15 @@
 // A renewal thread on virtual time, for a seat of a fake directory.
-import { RemoteSender } from "../../src/library/fence/renewal/remote-sender.ts";
-import { DirectSender, type OpenSender } from "../../src/library/fence/renewal/renewal-sender.ts";
+import { RemoteSender } from "../../../src/library/fence/renewal/remote-sender.ts";
+import {
+  DirectSender,
+  type OpenSender,
+} from "../../../src/library/fence/renewal/renewal-sender.ts";
 import {
   RenewalStandIn,
   type RenewalWord,
   type StandInRenewal,
-} from "../../src/library/fence/renewal/renewal-stand-in.ts";
-import type { ProcessClock } from "../kit/virtual/process-clock.ts";
+} from "../../../src/library/fence/renewal/renewal-stand-in.ts";
+import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { ADDRESSES, type FakeDirectory } from "./fake-directory.ts";
 
 /** The thread, without one: words between the two are copied, and wait while the seat is busy. */

@@ -1,19 +1,19 @@
 // What a node forgets of deleted keyspaces, and what it must keep (laws 17 and 45).
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { DataKind } from "../../src/common/wire/api.ts";
-import type { EpochMemory } from "../../src/library/fence/epochs/epochs.ts";
-import { FORGET_EVERY_MS, forgetDeletedKeyspaces } from "../../src/library/fence/forgetting.ts";
-import { openEpochFile } from "../../src/library/fence/stores/epoch-file.ts";
-import { openNodeData } from "../../src/library/fence/stores/node-data.ts";
-import { openLevelStore } from "../../src/library/level/index.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { DataKind } from "../../../src/common/wire/api.ts";
+import type { EpochMemory } from "../../../src/library/fence/epochs/epochs.ts";
+import { FORGET_EVERY_MS, forgetDeletedKeyspaces } from "../../../src/library/fence/forgetting.ts";
+import { openEpochFile } from "../../../src/library/fence/stores/epoch-file.ts";
+import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
+import { openLevelStore } from "../../../src/library/level/index.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import { span } from "../client/support.ts";
-import { testFolder } from "../kit/folders.ts";
-import { VirtualClients } from "../kit/virtual/clients.ts";
-import { configOf, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { testFolder } from "../../kit/folders.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import { configOf, SHORT_LEASES, VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { there } from "../../kit/there.ts";
 
 const mark = (keyspace: string, epoch: number, of = WHOLE_SPAN) => ({
   keyspace,

@@ -1,9 +1,9 @@
 // What the guard answers, and in which order it looks (laws 15 and 16).
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { GuardRequest } from "../../src/library/fence/guard/guard.ts";
-import type { Seat } from "../../src/library/fence/seat.ts";
-import type * as api from "../../src/common/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { GuardRequest } from "../../../src/library/fence/guard/guard.ts";
+import type { Seat } from "../../../src/library/fence/seat.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { refuse, span } from "../client/support.ts";
 import { type FakeDirectory, holding, type SeatedWorld } from "./fake-directory.ts";
 import { LEASE_MS } from "./service-model.ts";

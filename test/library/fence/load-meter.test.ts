@@ -1,11 +1,11 @@
 // What a node with very many ranges puts into its load reports.
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { Hold } from "../../src/library/fence/leases/hold.ts";
-import { LoadMeter } from "../../src/library/fence/load/load-meter.ts";
-import { OwnMeasures } from "../../src/library/fence/load/own-measures.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { Hold } from "../../../src/library/fence/leases/hold.ts";
+import { LoadMeter } from "../../../src/library/fence/load/load-meter.ts";
+import { OwnMeasures } from "../../../src/library/fence/load/own-measures.ts";
 
 const group = 1 as GroupId;
 

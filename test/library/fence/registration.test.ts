@@ -1,7 +1,7 @@
 // How a seat registers, against a fake directory.
 import { expect, test } from "vitest";
-import { ok } from "../../src/common/base/result.ts";
-import type * as api from "../../src/common/wire/api.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { header, refuse } from "../client/support.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 

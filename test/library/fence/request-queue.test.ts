@@ -1,9 +1,9 @@
 // A storage node's queue under overload, in virtual time.
 import { expect, test } from "vitest";
-import type { MonotonicMs } from "../../src/common/base/brands.ts";
-import { ok } from "../../src/common/base/result.ts";
-import { type Patience, RequestQueue } from "../../src/library/fence/index.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { type Patience, RequestQueue } from "../../../src/library/fence/index.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const OVERLOADED = { ok: false, error: { reason: "OVERLOADED" } };
 

@@ -1,8 +1,8 @@
 // A metadata shard reduced to what law 8 is about: two ranges, one owner that is tested ("us"),
 // another one, a log of entries, and log time. What is due ends before every entry (law 9).
-import type * as api from "../../src/common/wire/api.ts";
-import { spansOverlap } from "../../src/common/base/span.ts";
-import type { SentRenewal } from "../../src/library/fence/leases/lease-steps.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import { spansOverlap } from "../../../src/common/base/span.ts";
+import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
 import { changesFrame, header, progressFrame, record, snapshotFrame } from "../client/support.ts";
 import { revision } from "./support.ts";
 

@@ -1,11 +1,11 @@
 // A bare seat hashes a key that is a string, and takes bytes as a position.
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { freshNonce, type Seat, takeSeat } from "../../src/library/fence/index.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
-import type { LeaseDuration } from "../../src/common/wire/api.ts";
-import { World } from "../kit/virtual/world.ts";
-import { there } from "../there.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { freshNonce, type Seat, takeSeat } from "../../../src/library/fence/index.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+import type { LeaseDuration } from "../../../src/common/wire/api.ts";
+import { World } from "../../kit/virtual/world.ts";
+import { there } from "../../kit/there.ts";
 
 const KEYS = Array.from({ length: 26 }, (_, at) => `${String.fromCodePoint(97 + at)}-key`);
 

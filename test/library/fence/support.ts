@@ -6,14 +6,17 @@ import type {
   Incarnation,
   MonotonicMs,
   Revision,
-} from "../../src/common/base/brands.ts";
-import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
-import type { Span } from "../../src/common/base/span.ts";
-import { EpochMap } from "../../src/library/fence/epochs/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../src/library/fence/epochs/epochs.ts";
-import { LeaseKeeper } from "../../src/library/fence/leases/lease.ts";
-import type { LeaseEvent, TimelessLeaseInput } from "../../src/library/fence/leases/lease-steps.ts";
-import type * as api from "../../src/common/wire/api.ts";
+} from "../../../src/common/base/brands.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
+import { LeaseKeeper } from "../../../src/library/fence/leases/lease.ts";
+import type {
+  LeaseEvent,
+  TimelessLeaseInput,
+} from "../../../src/library/fence/leases/lease-steps.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { header, record, type RecordFields } from "../client/support.ts";
 
 export const OWNER: api.Owner = { nodeId: "n1", incarnation: 1 as Incarnation };

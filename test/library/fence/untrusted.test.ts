@@ -1,9 +1,9 @@
 // What an owner must remember before it serves (law 17): ranges whose data are not here, or are of
 // an earlier day, are given up by name and never served.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Seat } from "../../src/library/fence/seat.ts";
-import type * as api from "../../src/common/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Seat } from "../../../src/library/fence/seat.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { refuse, span } from "../client/support.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { epoch } from "./support.ts";

@@ -4,15 +4,15 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:f
 import path from "node:path";
 import { Level } from "level";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
-import { inspectLogs } from "../../src/common/disk/level/torn-logs.ts";
-import { Database } from "../../src/library/level/database.ts";
-import { inspectFiles } from "../../src/library/level/integrity/files.ts";
-import { acceptLoss, type LevelStore, openLevelStore } from "../../src/library/level/index.ts";
-import { valueName } from "../../src/library/level/layout.ts";
-import { scrub } from "../../src/library/level/integrity/scrubber.ts";
-import { there } from "../there.ts";
-import { testFolder } from "../kit/folders.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
+import { inspectLogs } from "../../../src/common/disk/level/torn-logs.ts";
+import { Database } from "../../../src/library/level/database.ts";
+import { inspectFiles } from "../../../src/library/level/integrity/files.ts";
+import { acceptLoss, type LevelStore, openLevelStore } from "../../../src/library/level/index.ts";
+import { valueName } from "../../../src/library/level/layout.ts";
+import { scrub } from "../../../src/library/level/integrity/scrubber.ts";
+import { there } from "../../kit/there.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { ALL, at, open } from "./stores.ts";
 
 const KEYS = Array.from({ length: 300 }, (_, key) => `k${1_000 + key}`);

@@ -1,7 +1,7 @@
 // The ready store and a keyspace whose ranges move without their data.
 import { expect, test } from "vitest";
-import type { RequestContext } from "../../src/index.ts";
-import { World } from "../kit/virtual/world.ts";
+import type { RequestContext } from "../../../src/index.ts";
+import { World } from "../../kit/virtual/world.ts";
 import { ALL, at, open } from "./stores.ts";
 import { waitForDisks } from "./world.ts";
 

@@ -5,10 +5,10 @@ import {
   receiptOf,
   type RequestContext,
   type StorageNode,
-} from "../../src/index.ts";
-import { GroupCommit } from "../../src/library/level/group-commit.ts";
-import type { LevelStore } from "../../src/library/level/index.ts";
-import { there } from "../there.ts";
+} from "../../../src/index.ts";
+import { GroupCommit } from "../../../src/library/level/group-commit.ts";
+import type { LevelStore } from "../../../src/library/level/index.ts";
+import { there } from "../../kit/there.ts";
 import { LevelWorld } from "./world.ts";
 import { ALL, open } from "./stores.ts";
 

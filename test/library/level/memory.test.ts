@@ -1,11 +1,11 @@
 // The store's memory does not grow with the entries of its writes, or with the pages that it reads.
 import { Level } from "level";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ALL_BOUNDS } from "../../src/library/level/layout.ts";
-import { visitRows } from "../../src/library/level/opening.ts";
-import { ChangeLog } from "../../src/library/replication/change-log.ts";
-import { collectGarbage } from "../collect-garbage.ts";
-import { testFolder } from "../kit/folders.ts";
+import { ALL_BOUNDS } from "../../../src/library/level/layout.ts";
+import { visitRows } from "../../../src/library/level/opening.ts";
+import { ChangeLog } from "../../../src/library/replication/change-log.ts";
+import { collectGarbage } from "../../kit/collect-garbage.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 function usedBytes(): number {
   collectGarbage();

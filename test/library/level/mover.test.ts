@@ -3,11 +3,11 @@ import { cpSync, existsSync, rmSync } from "node:fs";
 import path from "node:path";
 import { Level } from "level";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
-import { type Change, ChangeLog } from "../../src/index.ts";
-import { checkRangeMover, type MoverUnderTest } from "../../src/testing/index.ts";
-import { DATA, KEYS } from "../compat/stored-contents.ts";
-import { testFolder } from "../kit/folders.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
+import { type Change, ChangeLog } from "../../../src/index.ts";
+import { checkRangeMover, type MoverUnderTest } from "../../../src/testing/index.ts";
+import { DATA, KEYS } from "../../compat/stored-contents.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { ALL, at, open } from "./stores.ts";
 
 /** Calls `after` when LevelDB has written a batch, before the store hears of it. */

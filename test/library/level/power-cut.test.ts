@@ -2,10 +2,10 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { WrittenFile } from "../../src/library/level/written.ts";
-import { NODE_STORES } from "../disk/node-stores.ts";
-import { testFolder } from "../kit/folders.ts";
-import { there } from "../there.ts";
+import { WrittenFile } from "../../../src/library/level/written.ts";
+import { NODE_STORES } from "../../chaos/disk/node-stores.ts";
+import { testFolder } from "../../kit/folders.ts";
+import { there } from "../../kit/there.ts";
 
 const open = there(NODE_STORES["the ready store"]);
 

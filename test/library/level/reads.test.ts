@@ -1,8 +1,8 @@
 // Reads of the ready store while a write waits in vain for a member.
 import { expect, test } from "vitest";
-import type { RequestContext } from "../../src/index.ts";
-import type { LevelStore } from "../../src/library/level/index.ts";
-import { SILENCE } from "../mover/world.ts";
+import type { RequestContext } from "../../../src/index.ts";
+import type { LevelStore } from "../../../src/library/level/index.ts";
+import { SILENCE } from "../replication/world.ts";
 import { ALL } from "./stores.ts";
 import { LevelWorld } from "./world.ts";
 

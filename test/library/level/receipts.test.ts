@@ -1,10 +1,10 @@
 // The receipt table: receipts last by time, whatever else is written.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Database } from "../../src/library/level/database.ts";
-import { Batch } from "../../src/library/level/group-commit.ts";
-import type { LevelStore } from "../../src/library/level/index.ts";
-import { findReceipt } from "../../src/library/replication/store/reading.ts";
-import { testFolder } from "../kit/folders.ts";
+import { Database } from "../../../src/library/level/database.ts";
+import { Batch } from "../../../src/library/level/group-commit.ts";
+import type { LevelStore } from "../../../src/library/level/index.ts";
+import { findReceipt } from "../../../src/library/replication/store/reading.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { ALL, at, open } from "./stores.ts";
 
 const OPTIONS = { logBytes: 64 * 1024 };

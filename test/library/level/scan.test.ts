@@ -5,11 +5,11 @@ import {
   namespaceOf,
   type RoutedScanOptions,
   scanHeaders,
-} from "../../src/index.ts";
-import { positionOf } from "../../src/common/keys/index.ts";
-import type { ScanPage } from "../../src/library/level/index.ts";
-import { there } from "../there.ts";
-import { Rejection } from "../../src/library/request/context.ts";
+} from "../../../src/index.ts";
+import { positionOf } from "../../../src/common/keys/index.ts";
+import type { ScanPage } from "../../../src/library/level/index.ts";
+import { there } from "../../kit/there.ts";
+import { Rejection } from "../../../src/library/request/context.ts";
 import { LevelWorld } from "./world.ts";
 
 const byText = (a: string, b: string): number => (a < b ? -1 : Number(a > b));

@@ -1,9 +1,9 @@
 // The ready store's estimate of a span's size, with the data in its write buffer and in its tables.
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { middleKey } from "../../src/library/replication/store/middle.ts";
-import { testFolder } from "../kit/folders.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { middleKey } from "../../../src/library/replication/store/middle.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { ALL, open } from "./stores.ts";
 
 test.each([

@@ -1,11 +1,11 @@
 // A staged patch in a real store, with the largest values and a log that is smaller than one.
 import { expect, onTestFinished, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { openLevelStore } from "../../src/library/level/index.ts";
-import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
-import { entryOf, isEmpty, PAGE_BYTES } from "../../src/library/replication/store/reading.ts";
-import { StagedPatch } from "../../src/library/replication/store/staged-patch.ts";
-import { testFolder } from "../kit/folders.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { openLevelStore } from "../../../src/library/level/index.ts";
+import { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
+import { entryOf, isEmpty, PAGE_BYTES } from "../../../src/library/replication/store/reading.ts";
+import { StagedPatch } from "../../../src/library/replication/store/staged-patch.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 test("a patch of 8 MiB values that broke off is finished when the store reopens", async () => {
   const dir = testFolder();

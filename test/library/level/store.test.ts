@@ -1,10 +1,10 @@
 // The store as handlers use it.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { positionOf } from "../../src/common/keys/index.ts";
-import { openLevelStore, type ScanOptions } from "../../src/library/level/index.ts";
-import { createTestCluster } from "../../src/testing/index.ts";
-import { there } from "../there.ts";
-import { testFolder } from "../kit/folders.ts";
+import { positionOf } from "../../../src/common/keys/index.ts";
+import { openLevelStore, type ScanOptions } from "../../../src/library/level/index.ts";
+import { createTestCluster } from "../../../src/testing/index.ts";
+import { there } from "../../kit/there.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { ALL, at, open } from "./stores.ts";
 
 /** A node that remembers no results, so that every repeat is answered from its receipt. */

@@ -1,15 +1,15 @@
 // Stores in temporary folders, and contexts as a node would make them.
 import { onTestFinished } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { type Key, keyToBytes } from "../../src/common/base/key.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { DataRange, RequestContext } from "../../src/index.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { type Key, keyToBytes } from "../../../src/common/base/key.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { DataRange, RequestContext } from "../../../src/index.ts";
 import {
   type LevelStore,
   type LevelStoreOptions,
   openLevelStore,
-} from "../../src/library/level/index.ts";
-import { testFolder } from "../kit/folders.ts";
+} from "../../../src/library/level/index.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 export const ALL: DataRange = { namespace: "kv", span: WHOLE_SPAN };
 

@@ -6,12 +6,12 @@ import {
   receiptOf,
   type RequestContext,
   type RouteError,
-} from "../../src/index.ts";
-import { Database } from "../../src/library/level/database.ts";
-import { lostLease } from "../../src/library/node/moving/write-fence.ts";
-import { WRITERS } from "../../src/library/node/writer.ts";
-import { there } from "../there.ts";
-import { hasSettled, latch } from "../kit/virtual/time.ts";
+} from "../../../src/index.ts";
+import { Database } from "../../../src/library/level/database.ts";
+import { lostLease } from "../../../src/library/node/moving/write-fence.ts";
+import { WRITERS } from "../../../src/library/node/writer.ts";
+import { there } from "../../kit/there.ts";
+import { hasSettled, latch } from "../../kit/virtual/time.ts";
 import { LevelWorld } from "./world.ts";
 
 const POST = { method: "POST" };

@@ -1,12 +1,12 @@
 // Storage nodes with ready stores on a test cluster. Virtual time stands still while a disk works,
 // so a slow machine causes no timeouts.
 import { onTestFinished, vi } from "vitest";
-import type { KeyspaceOptions, Routes } from "../../src/index.ts";
-import { Database } from "../../src/library/level/database.ts";
-import type { LevelStore } from "../../src/library/level/index.ts";
-import { type Key, World } from "../kit/virtual/world.ts";
-import { there } from "../there.ts";
-import { testFolder } from "../kit/folders.ts";
+import type { KeyspaceOptions, Routes } from "../../../src/index.ts";
+import { Database } from "../../../src/library/level/database.ts";
+import type { LevelStore } from "../../../src/library/level/index.ts";
+import { type Key, World } from "../../kit/virtual/world.ts";
+import { there } from "../../kit/there.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { ALL, open } from "./stores.ts";
 
 export class LevelWorld extends World {

@@ -1,6 +1,6 @@
 // The encoding of stored results, which needs no database.
 import { expect, test, vi } from "vitest";
-import { resultToText, textToResult } from "../../src/library/postgres/results.ts";
+import { resultToText, textToResult } from "../../../src/library/postgres/results.ts";
 
 const MIB = 2 ** 20;
 

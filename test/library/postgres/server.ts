@@ -5,8 +5,8 @@ import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs
 import os from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
-import { freePorts } from "../kit/processes/ports.ts";
-import { until } from "../kit/processes/waiting.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const DEBIAN = "/usr/lib/postgresql";
 

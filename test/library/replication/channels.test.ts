@@ -1,7 +1,7 @@
 // The channels to other nodes' transfer ports. No call is made, so nothing is dialled.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RedialingConnection } from "../../src/common/channel/redialing-connection.ts";
-import { Channels } from "../../src/library/replication/grpc/transfer.ts";
+import { RedialingConnection } from "../../../src/common/channel/redialing-connection.ts";
+import { Channels } from "../../../src/library/replication/grpc/transfer.ts";
 
 test("the channels to peers that have left are closed, and one in use stays", async () => {
   onTestFinished(() => void vi.restoreAllMocks());

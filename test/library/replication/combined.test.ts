@@ -1,9 +1,9 @@
 // Faults that meet a split, a full disk, a truncated log or each other.
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { receiptOf, type RequestContext, type SelfReplicatingStore } from "../../src/index.ts";
-import { bytesOf } from "../../src/library/replication/range-mover.ts";
-import { latch } from "../kit/virtual/time.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { receiptOf, type RequestContext, type SelfReplicatingStore } from "../../../src/index.ts";
+import { bytesOf } from "../../../src/library/replication/range-mover.ts";
+import { latch } from "../../kit/virtual/time.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };

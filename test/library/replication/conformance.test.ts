@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { RangeMover } from "../../src/index.ts";
-import { checkRangeMover, MemoryStore, type MoverUnderTest } from "../../src/testing/index.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { RangeMover } from "../../../src/index.ts";
+import { checkRangeMover, MemoryStore, type MoverUnderTest } from "../../../src/testing/index.ts";
 
 const LOG_BYTES = 128 * 1024;
 

@@ -1,8 +1,8 @@
 // What replication costs: frames, syncs and bytes.
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { ReplicationParticipant } from "../../src/library/replication/owner/participant.ts";
-import { Tail } from "../../src/library/replication/store/tail.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { ReplicationParticipant } from "../../../src/library/replication/owner/participant.ts";
+import { Tail } from "../../../src/library/replication/store/tail.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };

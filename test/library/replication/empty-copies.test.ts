@@ -1,8 +1,8 @@
 // The copies of empty ranges cost a few log entries, and no range with data passes for empty.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { MOVE_LIMITS } from "../../src/directory/machine/shard/moves/records.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { MOVE_LIMITS } from "../../../src/directory/machine/shard/moves/records.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { data: "local", replicas: 3, minInSync: 2 } as const;

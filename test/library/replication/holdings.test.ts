@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import type { Epoch, Revision } from "../../src/common/base/brands.ts";
-import { type Span, spanContains } from "../../src/common/base/span.ts";
-import { EpochMap } from "../../src/library/fence/index.ts";
-import { type DeletionParts, deleteData } from "../../src/library/replication/deletion.ts";
-import type { Holding } from "../../src/library/replication/holdings/holding.ts";
-import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
-import { Horizon } from "../../src/library/replication/store/horizon.ts";
-import { Tail } from "../../src/library/replication/store/tail.ts";
-import { provenEpoch } from "../../src/library/replication/store/vouching.ts";
-import { MemoryStore, VirtualClock } from "../../src/testing/index.ts";
+import type { Epoch, Revision } from "../../../src/common/base/brands.ts";
+import { type Span, spanContains } from "../../../src/common/base/span.ts";
+import { EpochMap } from "../../../src/library/fence/index.ts";
+import { type DeletionParts, deleteData } from "../../../src/library/replication/deletion.ts";
+import type { Holding } from "../../../src/library/replication/holdings/holding.ts";
+import { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
+import { Horizon } from "../../../src/library/replication/store/horizon.ts";
+import { Tail } from "../../../src/library/replication/store/tail.ts";
+import { provenEpoch } from "../../../src/library/replication/store/vouching.ts";
+import { MemoryStore, VirtualClock } from "../../../src/testing/index.ts";
 
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
 

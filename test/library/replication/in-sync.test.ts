@@ -1,8 +1,8 @@
 // Law 38: when a copy leaves the in-sync set, and when the owner has to go instead.
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { receiptOf } from "../../src/index.ts";
-import { latch } from "../kit/virtual/time.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { receiptOf } from "../../../src/index.ts";
+import { latch } from "../../kit/virtual/time.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };

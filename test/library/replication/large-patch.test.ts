@@ -1,9 +1,9 @@
 // Copies that have missed more than one batch or the owner's log holds.
 import { expect, onTestFinished, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Change } from "../../src/index.ts";
-import { MOVER_LIMITS } from "../../src/library/replication/limits.ts";
-import type { Delivery } from "../../src/testing/index.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Change } from "../../../src/index.ts";
+import { MOVER_LIMITS } from "../../../src/library/replication/limits.ts";
+import type { Delivery } from "../../../src/testing/index.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 
 const THREE = { replicas: 3, minInSync: 2 };

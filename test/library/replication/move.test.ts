@@ -1,11 +1,16 @@
 import { Metadata, type sendUnaryData } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { claimToHeaders } from "../../src/library/request/claim.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type Claim, namespaceOf, receiptOf, type SelfReplicatingStore } from "../../src/index.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import { claimToHeaders } from "../../../src/library/request/claim.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import {
+  type Claim,
+  namespaceOf,
+  receiptOf,
+  type SelfReplicatingStore,
+} from "../../../src/index.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { latch } from "../../kit/virtual/time.ts";
+import { there } from "../../kit/there.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 
 /** Two seconds for the data of `fill(40)`. */

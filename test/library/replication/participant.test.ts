@@ -1,14 +1,14 @@
 // One step of the seat may reshape the same keys several times, and reports that only afterwards.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { ParticipantEntry } from "../../src/library/fence/participant.ts";
-import type { OwnerContext } from "../../src/library/replication/owner/context.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { ParticipantEntry } from "../../../src/library/fence/participant.ts";
+import type { OwnerContext } from "../../../src/library/replication/owner/context.ts";
 import {
   type ParticipantParts,
   ReplicationParticipant,
-} from "../../src/library/replication/owner/participant.ts";
-import { ReplicatedRange } from "../../src/library/replication/owner/replicated-range.ts";
-import type { RangeRecord } from "../../src/common/wire/api.ts";
+} from "../../../src/library/replication/owner/participant.ts";
+import { ReplicatedRange } from "../../../src/library/replication/owner/replicated-range.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 
 /** The bounds are two letters, and the first is also the range's id. */
 function entryOf([start = "", end = ""]: string): ParticipantEntry {

@@ -1,16 +1,16 @@
 // A purge leaves a node as if it had never had the keyspace, and never with a mark that vouches for
 // data which is gone (laws 17 and 45).
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { bytesToUtf8 } from "../../src/common/base/bytes.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { EpochMemory } from "../../src/library/fence/index.ts";
-import { WRITE_FENCES } from "../../src/library/node/moving/write-fence.ts";
-import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
-import { provenEpoch } from "../../src/library/replication/store/vouching.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
-import { there } from "../there.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { EpochMemory } from "../../../src/library/fence/index.ts";
+import { WRITE_FENCES } from "../../../src/library/node/moving/write-fence.ts";
+import { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
+import { provenEpoch } from "../../../src/library/replication/store/vouching.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+import { there } from "../../kit/there.ts";
 import { MoverWorld } from "./world.ts";
 
 const LOCAL = { kind: "range", data: "local" } as const;

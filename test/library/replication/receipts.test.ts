@@ -1,14 +1,14 @@
 // Receipts that have left the change log: the table that keeps them, and the horizon of a store
 // that has none.
 import { describe, expect, test } from "vitest";
-import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { localRefusal } from "../../src/library/client/errors.ts";
-import { type Claim, failed, type RouteError } from "../../src/index.ts";
-import { ReceiptCopy } from "../../src/library/replication/owner/copies/receipt-copy.ts";
-import { answer as answerQuestion } from "../../src/library/replication/replica/receiver.ts";
-import { checkRangeMover, MemoryStore } from "../../src/testing/index.ts";
-import { there } from "../there.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import { type Claim, failed, type RouteError } from "../../../src/index.ts";
+import { ReceiptCopy } from "../../../src/library/replication/owner/copies/receipt-copy.ts";
+import { answer as answerQuestion } from "../../../src/library/replication/replica/receiver.ts";
+import { checkRangeMover, MemoryStore } from "../../../src/testing/index.ts";
+import { there } from "../../kit/there.ts";
 import { TabledStore } from "./tabled-store.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 

@@ -1,7 +1,7 @@
 // A keyspace's number of replicas changes while its nodes run and take writes.
 import { expect, test, vi } from "vitest";
-import type { KeyspaceRecord, UpdateKeyspaceRequest } from "../../src/common/wire/api.ts";
-import { there } from "../there.ts";
+import type { KeyspaceRecord, UpdateKeyspaceRequest } from "../../../src/common/wire/api.ts";
+import { there } from "../../kit/there.ts";
 import { MoverWorld } from "./world.ts";
 
 type Change = Pick<UpdateKeyspaceRequest, "replicas" | "minInSync">;

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { fromFrame, REPLY } from "../../src/library/replication/messages.ts";
-import { there } from "../there.ts";
+import { fromFrame, REPLY } from "../../../src/library/replication/messages.ts";
+import { there } from "../../kit/there.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 
 const THREE = { replicas: 3 };

@@ -1,12 +1,12 @@
 // The sizes and bytes that a node measures by itself, and the splits that follow from them.
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { middleKey } from "../../src/library/replication/store/middle.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import type { BusyRange } from "../../src/common/wire/api.ts";
-import { there } from "../there.ts";
+import { compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { middleKey } from "../../../src/library/replication/store/middle.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import type { BusyRange } from "../../../src/common/wire/api.ts";
+import { there } from "../../kit/there.ts";
 import { MoverWorld, textOf } from "./world.ts";
 
 async function loadOf({ cadastre }: MoverWorld): Promise<readonly BusyRange[]> {

@@ -1,7 +1,7 @@
 // A MemoryStore with a receipt table in which nothing expires, for tests in virtual time.
-import { compareBytes } from "../../src/common/base/bytes.ts";
-import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
-import { spanContains } from "../../src/common/base/span.ts";
+import { compareBytes } from "../../../src/common/base/bytes.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
 import {
   type Change,
   ChangeLog,
@@ -9,9 +9,9 @@ import {
   type LogEdit,
   type Receipt,
   type ReceiptTable,
-} from "../../src/index.ts";
-import { isVoid, type ReceiptName } from "../../src/library/replication/range-mover.ts";
-import { MemoryStore } from "../../src/testing/replication/memory-store.ts";
+} from "../../../src/index.ts";
+import { isVoid, type ReceiptName } from "../../../src/library/replication/range-mover.ts";
+import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
 
 const compare = (a: ReceiptName, b: ReceiptName) =>
   compareBytes(a.key, b.key) || compareStrings(a.id, b.id);

@@ -1,8 +1,8 @@
 // A write of the ready store keeps its range busy until the tail has read it.
 import { expect, test } from "vitest";
-import { CopyPace } from "../../src/library/replication/copy-pace.ts";
-import { Handlers } from "../../src/library/replication/handlers.ts";
-import type { Tail } from "../../src/library/replication/store/tail.ts";
+import { CopyPace } from "../../../src/library/replication/copy-pace.ts";
+import { Handlers } from "../../../src/library/replication/handlers.ts";
+import type { Tail } from "../../../src/library/replication/store/tail.ts";
 
 const RANGES = ["a", "b", "c"].map((key) => ({
   keyspace: "kv",

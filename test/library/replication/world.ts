@@ -1,7 +1,7 @@
 // Storage nodes with movers on a test cluster in virtual time. Their one operation appends a mark
 // to a value, so a write that is lost or applied twice shows.
 import { expect } from "vitest";
-import { bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import {
   type Change,
   type Claim,
@@ -17,11 +17,11 @@ import {
   type Routes,
   type SendOptions,
   type StorageNode,
-} from "../../src/index.ts";
-import { localRefusal } from "../../src/library/client/errors.ts";
-import { type Delivery, MemoryStore } from "../../src/testing/index.ts";
-import { World } from "../kit/virtual/world.ts";
-import { there } from "../there.ts";
+} from "../../../src/index.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import { type Delivery, MemoryStore } from "../../../src/testing/index.ts";
+import { World } from "../../kit/virtual/world.ts";
+import { there } from "../../kit/there.ts";
 
 /** Remembers what was done to it, so that it can make an image of itself. */
 export class RecordedStore extends MemoryStore {

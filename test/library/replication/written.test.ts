@@ -1,8 +1,8 @@
 // The lists of written keys, under their common bound.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type Trail, Trails } from "../../src/library/replication/store/trail.ts";
-import { type Written, WrittenKeys } from "../../src/library/replication/store/written.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type Trail, Trails } from "../../../src/library/replication/store/trail.ts";
+import { type Written, WrittenKeys } from "../../../src/library/replication/store/written.ts";
 import { textOf } from "./world.ts";
 
 function write(all: WrittenKeys, list: Written | undefined, position: number): Written {

@@ -1,11 +1,11 @@
 // The planner's copies share a node's disk with live requests, and with each other.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import type { Change, DataRange } from "../../src/index.ts";
-import { bytesOf, type SnapshotPage } from "../../src/library/replication/range-mover.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { Change, DataRange } from "../../../src/index.ts";
+import { bytesOf, type SnapshotPage } from "../../../src/library/replication/range-mover.ts";
+import { MemoryStore } from "../../../src/testing/index.ts";
+import { there } from "../../kit/there.ts";
 import { MoverWorld } from "./world.ts";
 
 const BYTES_PER_MS = 10_000;

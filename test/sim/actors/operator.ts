@@ -6,8 +6,8 @@
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type { GrantItem, RangeRecord, SingleGrant } from "../../../src/common/wire/api.ts";
-import { askGrant, type AskedGrant, ignoreFailure } from "../../history/ask-grant.ts";
-import type { GrantOutcome, Operation } from "../../history/judge.ts";
+import { askGrant, type AskedGrant, ignoreFailure } from "../../chaos/history/ask-grant.ts";
+import type { GrantOutcome, Operation } from "../../chaos/history/judge.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Administrator, keyspaceNamed } from "./administrator.ts";
 import { AUTO, SPLIT_KEYS } from "./keyspaces.ts";

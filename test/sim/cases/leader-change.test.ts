@@ -6,7 +6,7 @@ import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type { Descriptor, Owner } from "../../../src/common/wire/api.ts";
 import { VirtualClients } from "../../kit/virtual/clients.ts";
 import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../../kit/virtual/cluster.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+import { SENT_AGAIN } from "../../kit/sent-again.ts";
 
 const LEASE_MS = 4_000;
 const GRACE_MS = 4_000;

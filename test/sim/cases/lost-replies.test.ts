@@ -1,7 +1,7 @@
 // The reply was lost, not the operation. Whole servers and real clients on virtual time: every
 // mutation that carries a request id is applied once, whatever becomes of its answers (law 5). One
 // without an id is not to be had: the library makes one, and the wire refuses its absence by name
-// (test/wire/bounds.test.ts).
+// (test/common/wire/bounds.test.ts).
 import { describe, expect, test } from "vitest";
 import type { GroupId } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";

@@ -10,7 +10,7 @@ import { VirtualClients } from "../../kit/virtual/clients.ts";
 import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 
 /**
  * As long as the grace that a change of leaders gives, so that no more than this is ever left: the

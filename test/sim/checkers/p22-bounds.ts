@@ -1,7 +1,7 @@
 /**
  * Property 22: whatever a server keeps for others has an end: reads that wait, appends under way,
  * and the recent changes that watches resume from. (Uncommitted entries:
- * test/invariants/raft.ts, R19.)
+ * test/sim/invariants/raft.ts, R19.)
  */
 
 import type { EventHistory, HistoryBounds } from "../../../src/directory/fanout/history.ts";

@@ -1,7 +1,7 @@
 /**
  * Property 29: what a log keeps, in memory and on disk, comes back under its bounds: a tail behind
  * the snapshot, as much as makes the next one due, and what comes in while that is taken. (That
- * servers which can reach each other connect in time: test/net.)
+ * servers which can reach each other connect in time: test/directory/net.)
  */
 
 /** Of one replica, at one moment. */

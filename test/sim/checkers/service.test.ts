@@ -27,7 +27,7 @@ import type { RangeChangeSeen, RevisionSeen } from "../properties/range-versions
 import { StoreModel } from "../servers/store-model.ts";
 import { wireRecordOf } from "../properties/wire-records.ts";
 import { logEntry } from "../../kit/values.ts";
-import { rangeWith } from "../../machine/shard/harness.ts";
+import { rangeWith } from "../../directory/machine/shard/harness.ts";
 import { broken } from "./broken.ts";
 import { ReadsChecker } from "./raft/p14-reads.ts";
 import { checkTiling } from "./p15-tiling.ts";

@@ -13,7 +13,7 @@ import type {
 } from "../../../src/library/replication/range-mover.ts";
 import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
 import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
-import { TabledStore } from "../../mover/tabled-store.ts";
+import { TabledStore } from "../../library/replication/tabled-store.ts";
 import { type Events, show } from "./events.ts";
 
 /**

@@ -22,7 +22,7 @@ import {
 import { positionOf } from "../../../src/common/keys/position.ts";
 import type { Receipt } from "../../../src/library/replication/range-mover.ts";
 import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { must } from "../properties/must.ts";
 import { DiskError } from "./disk.ts";
 import { KeyHistory, valueAfter, type Write } from "./checks/key-history.ts";

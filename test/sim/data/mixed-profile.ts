@@ -5,7 +5,7 @@
  */
 
 import { Prng } from "../../../src/common/base/prng.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { checkAtRest, checkMembers, notPurged, notWhole, orphanOf } from "./checks/copy-checks.ts";
 import { cut, DISK_FAULTS, type Fault, FAULT_MS, FAULTS } from "./faults.ts";
 import { BOUNDS, KEYS, KEYSPACE, NODE_IDS, SCRATCH } from "./layout.ts";

@@ -1,6 +1,6 @@
 // `npm test` runs seeds of the mixed profile through `npm run sim`. These test the profile itself.
 import { expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { readMutants } from "../mutants/mutant.ts";
 import { runTrial } from "../mutants/trial.ts";
 import { runDataSeed } from "./run-data-seed.ts";

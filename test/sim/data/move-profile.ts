@@ -8,7 +8,7 @@ import { Prng } from "../../../src/common/base/prng.ts";
 import type { MoveRecord } from "../../../src/directory/machine/shard/moves/records.ts";
 import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { must } from "../properties/must.ts";
 import { checkAtRest } from "./checks/copy-checks.ts";
 import { KEYSPACE, LEASE_MS, NODE_IDS } from "./layout.ts";

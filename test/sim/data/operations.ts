@@ -3,7 +3,7 @@
 import { type Bytes, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { Descriptor } from "../../../src/common/wire/api.ts";
-import { CALL, ONE, restore } from "../../backup/support.ts";
+import { CALL, ONE, restore } from "../../directory/backup/support.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, PLAIN } from "./layout.ts";
 import { SERVERS } from "./links.ts";
 import { rejectionOf } from "./rejection.ts";

@@ -1,7 +1,7 @@
 /** Moves virtual time on until something is so, and fails as soon as a background actor has. */
 
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { must } from "../properties/must.ts";
 import { HEALS } from "./checks/properties.ts";
 

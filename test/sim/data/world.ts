@@ -27,7 +27,7 @@ import { byMethod } from "../../../src/common/wire/methods.ts";
 import { clientOf, cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import { VirtualCluster, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Disk, type DiskOptions } from "./disk.ts";
 import { Events, show, type TraceOptions } from "./events.ts";
 import { KEYSPACE, LEASE_MS } from "./layout.ts";

@@ -7,7 +7,7 @@
  * append) is given at once, without a state for "not yet".
  */
 
-import { firstConfiguration } from "../../raft/raft-config.ts";
+import { firstConfiguration } from "../../directory/raft/raft-config.ts";
 import {
   type Effect,
   type Event,

@@ -7,7 +7,7 @@
 import type { LogIndex, MonotonicMs, ReplicaId } from "../../../src/common/base/brands.ts";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { RaftCore } from "../../../src/directory/raft/core.ts";
-import { checkStep } from "../../invariants/raft.ts";
+import { checkStep } from "../invariants/raft.ts";
 import type { Message } from "../../../src/directory/raft/messages.ts";
 import type { Outbound, Output, Persist, ReadReady } from "../../../src/directory/raft/output.ts";
 import type {
@@ -15,8 +15,8 @@ import type {
   RestoredState,
   SnapshotPoint,
 } from "../../../src/directory/raft/types.ts";
-import type { Given } from "../../raft/checked-core.ts";
-import { firstConfiguration, raftConfig } from "../../raft/raft-config.ts";
+import type { Given } from "../../directory/raft/checked-core.ts";
+import { firstConfiguration, raftConfig } from "../../directory/raft/raft-config.ts";
 import { SimDisk } from "../raft/raft-disk.ts";
 
 /** What happens only as often as a scope allows. */
@@ -79,7 +79,7 @@ export class Pool<Value> {
 }
 
 export class Replicas {
-  /** Whether test/invariants/raft.ts judges each step of a core. */
+  /** Whether test/sim/invariants/raft.ts judges each step of a core. */
   readonly checksSteps: boolean;
   readonly #replicas = new Pool<Replica>();
   readonly #letters = new Pool<Letter>();

@@ -4,7 +4,7 @@
  */
 
 import { CoordinationError } from "../../../src/library/client/errors.ts";
-import { ignoreFailure } from "../../history/ask-grant.ts";
+import { ignoreFailure } from "../../chaos/history/ask-grant.ts";
 import type { Party } from "../actors/party.ts";
 import { must } from "../properties/must.ts";
 import type { SimWorld } from "../world.ts";

@@ -17,7 +17,7 @@ import {
   type Line,
   type LineEvents,
 } from "../../kit/heartbeat-node.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import type { SampleKeys } from "../actors/keyspaces.ts";
 import type { Admitted, Guarding } from "../checkers/p16-one-owner.ts";
 import { ONE_OWNER } from "../data/checks/properties.ts";

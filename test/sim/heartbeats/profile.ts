@@ -11,8 +11,8 @@ import { CLOCK_RATE_ERROR } from "../../../src/common/base/time/lease-timing.ts"
 import type { Forwarder } from "../../../src/directory/replica/ports.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { restore } from "../../backup/support.ts";
-import { there } from "../../there.ts";
+import { restore } from "../../directory/backup/support.ts";
+import { there } from "../../kit/there.ts";
 import { KEEPS_SERVING, TABLE_IS_TRUE } from "../data/checks/properties.ts";
 import { FAULT_MS, FAULTS } from "../data/faults.ts";
 import { BOUNDS, KEYS } from "../data/layout.ts";

@@ -1,11 +1,11 @@
 /** The rule of raft/SPEC.md for a follower's read that the leader answers without a round. */
 
-import { assert } from "../../src/common/base/assert.ts";
-import type { Input } from "../../src/directory/raft/input.ts";
-import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
-import type { Output } from "../../src/directory/raft/output.ts";
-import { isQuorum } from "../../src/directory/raft/quorum.ts";
-import type { RaftConfig } from "../../src/directory/raft/types.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { Input } from "../../../src/directory/raft/input.ts";
+import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
+import { isQuorum } from "../../../src/directory/raft/quorum.ts";
+import type { RaftConfig } from "../../../src/directory/raft/types.ts";
 
 export function checkPromptRead(
   { config, input, output }: { config: RaftConfig; input: Input; output: Output },

@@ -8,16 +8,16 @@
  * steps: idle-groups.ts there.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import type { LogIndex, ReplicaId } from "../../src/common/base/brands.ts";
-import type { RaftCore } from "../../src/directory/raft/core.ts";
-import { isJoint, isMember, isStep, isVoter } from "../../src/directory/raft/configuration.ts";
-import type { Input } from "../../src/directory/raft/input.ts";
-import type { Message } from "../../src/directory/raft/messages.ts";
-import type { Output } from "../../src/directory/raft/output.ts";
-import { isQuorum } from "../../src/directory/raft/quorum.ts";
-import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
-import type { LogPosition, RaftConfig } from "../../src/directory/raft/types.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { LogIndex, ReplicaId } from "../../../src/common/base/brands.ts";
+import type { RaftCore } from "../../../src/directory/raft/core.ts";
+import { isJoint, isMember, isStep, isVoter } from "../../../src/directory/raft/configuration.ts";
+import type { Input } from "../../../src/directory/raft/input.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
+import { isQuorum } from "../../../src/directory/raft/quorum.ts";
+import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
+import type { LogPosition, RaftConfig } from "../../../src/directory/raft/types.ts";
 import { checkPromptRead } from "./raft-reads.ts";
 
 export interface CheckedStep {

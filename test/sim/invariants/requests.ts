@@ -3,12 +3,12 @@
  * seen as its records, which are all that there is to it.
  */
 
-import type { Revision } from "../../src/common/base/brands.ts";
-import type { StoredAnswer } from "../../src/directory/machine/common/requests/request-ids.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import type { StoredAnswer } from "../../../src/directory/machine/common/requests/request-ids.ts";
 import {
   MEMORY_BOUNDS,
   type RequestMemory,
-} from "../../src/directory/machine/common/requests/request-memory.ts";
+} from "../../../src/directory/machine/common/requests/request-memory.ts";
 
 /** A memory at one moment. */
 export interface MemoryPicture<Answer> {

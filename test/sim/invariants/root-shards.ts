@@ -2,17 +2,17 @@
  * The root's invariants about shard splits and shard placement. They are run by root.ts.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { compareBytes } from "../../src/common/base/bytes.ts";
-import { compareEndKeys, spansEqual } from "../../src/common/base/span.ts";
-import { keyspaceProfile, type RootState } from "../../src/directory/machine/root/state.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { compareBytes } from "../../../src/common/base/bytes.ts";
+import { compareEndKeys, spansEqual } from "../../../src/common/base/span.ts";
+import { keyspaceProfile, type RootState } from "../../../src/directory/machine/root/state.ts";
 import {
   type KeyspaceRecord,
   type ShardPlacement,
   type ShardSplit,
   SPLIT_PHASES,
-} from "../../src/directory/machine/root/types.ts";
+} from "../../../src/directory/machine/root/types.ts";
 
 export interface ShardsPicture extends Pick<RootState, "cluster" | "lastGroup" | "split"> {
   readonly keyspaces: readonly KeyspaceRecord[];

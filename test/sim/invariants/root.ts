@@ -3,31 +3,31 @@
  * every test; a broken one is a bug and throws.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import { bytesEqual } from "../../src/common/base/bytes.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import { bytesEqual } from "../../../src/common/base/bytes.ts";
 import { flawOfMemory, lossOfMemory, type MemoryPicture, pictureOfMemory } from "./requests.ts";
-import { claimTimesOf } from "../../src/directory/machine/root/registry/address-claims.ts";
-import type { RootResult } from "../../src/directory/machine/root/commands.ts";
+import { claimTimesOf } from "../../../src/directory/machine/root/registry/address-claims.ts";
+import type { RootResult } from "../../../src/directory/machine/root/commands.ts";
 import {
   FORGOTTEN_NODES_MAX,
   forgottenNodesOf,
-} from "../../src/directory/machine/root/registry/forgotten-nodes.ts";
-import { keyRulesOf } from "../../src/directory/machine/root/registry/key-rules.ts";
-import { registryBytesOf } from "../../src/directory/machine/root/nodes.ts";
-import { rebindingsOf } from "../../src/directory/machine/root/rebinding.ts";
+} from "../../../src/directory/machine/root/registry/forgotten-nodes.ts";
+import { keyRulesOf } from "../../../src/directory/machine/root/registry/key-rules.ts";
+import { registryBytesOf } from "../../../src/directory/machine/root/nodes.ts";
+import { rebindingsOf } from "../../../src/directory/machine/root/rebinding.ts";
 import {
   checkShards,
   checkShardsDelta,
   pictureOfShards,
   type ShardsPicture,
 } from "./root-shards.ts";
-import type { RootState } from "../../src/directory/machine/root/state.ts";
+import type { RootState } from "../../../src/directory/machine/root/state.ts";
 import type {
   KeyspaceRecord,
   KeyspaceSettings,
   NodeRecord,
   ServerEntry,
-} from "../../src/directory/machine/root/types.ts";
+} from "../../../src/directory/machine/root/types.ts";
 
 /** What the delta checks compare with: a picture of the state before an entry. */
 export interface RootPicture extends ShardsPicture {

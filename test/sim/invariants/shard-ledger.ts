@@ -2,17 +2,17 @@
  * The invariants of the ownership history. They are run by shard.ts.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import { spansEqual } from "../../src/common/base/span.ts";
-import type { ShardState } from "../../src/directory/machine/shard/state.ts";
-import { type RangeRecord, sameOwner } from "../../src/directory/machine/shard/types.ts";
-import { LEDGER_BYTES_MAX } from "../../src/directory/machine/shard/ledger/ledger.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import { spansEqual } from "../../../src/common/base/span.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
+import { type RangeRecord, sameOwner } from "../../../src/directory/machine/shard/types.ts";
+import { LEDGER_BYTES_MAX } from "../../../src/directory/machine/shard/ledger/ledger.ts";
 import {
   type LedgerRecord,
   type PastRange,
   readRows,
   recordsIn,
-} from "../../src/directory/machine/shard/ledger/records.ts";
+} from "../../../src/directory/machine/shard/ledger/records.ts";
 
 /** This is where the ledger ended before an entry. */
 export interface LedgerEnd {

@@ -2,17 +2,17 @@
  * The invariants of moves and range replicas, by their numbers in SPEC.md.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import { spansEqual } from "../../src/common/base/span.ts";
-import type { ShardState } from "../../src/directory/machine/shard/state.ts";
-import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
-import { copyOf, isDeleting, mayOwn } from "../../src/directory/machine/shard/moves/copies.ts";
-import { keepsMinimum, minInSyncOf } from "../../src/directory/machine/shard/moves/in-sync.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import { spansEqual } from "../../../src/common/base/span.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import { copyOf, isDeleting, mayOwn } from "../../../src/directory/machine/shard/moves/copies.ts";
+import { keepsMinimum, minInSyncOf } from "../../../src/directory/machine/shard/moves/in-sync.ts";
 import {
   isBeforeCutover,
   isFinished,
   MOVE_LIMITS,
-} from "../../src/directory/machine/shard/moves/records.ts";
+} from "../../../src/directory/machine/shard/moves/records.ts";
 
 export function checkMoves(state: ShardState): void {
   const { active, copies, finished, retired, settling } = state.moves;

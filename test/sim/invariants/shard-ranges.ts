@@ -2,10 +2,10 @@
  * The invariant about a keyspace's map as a whole. It is run by shard.ts.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import { bytesEqual } from "../../src/common/base/bytes.ts";
-import { compareEndKeys, isValidSpan } from "../../src/common/base/span.ts";
-import type { Keyspace } from "../../src/directory/machine/shard/state.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import { bytesEqual } from "../../../src/common/base/bytes.ts";
+import { compareEndKeys, isValidSpan } from "../../../src/common/base/span.ts";
+import type { Keyspace } from "../../../src/directory/machine/shard/state.ts";
 
 export function checkTiling(keyspace: Keyspace): void {
   let expected: Uint8Array | undefined = keyspace.ranges.span.startKey;

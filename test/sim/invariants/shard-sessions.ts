@@ -3,8 +3,8 @@
  * are run by shard.ts.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import type { NewestIncarnation, ShardState } from "../../src/directory/machine/shard/state.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { NewestIncarnation, ShardState } from "../../../src/directory/machine/shard/state.ts";
 
 export function checkIncarnations(
   before: ReadonlyMap<string, NewestIncarnation>,

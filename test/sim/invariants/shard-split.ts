@@ -2,10 +2,10 @@
  * The invariants of the parent and the child of a shard split. They are run by shard.ts.
  */
 
-import { assert } from "../../src/common/base/assert.ts";
-import { bytesEqual } from "../../src/common/base/bytes.ts";
-import { spansOverlap } from "../../src/common/base/span.ts";
-import type { ShardState } from "../../src/directory/machine/shard/state.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import { bytesEqual } from "../../../src/common/base/bytes.ts";
+import { spansOverlap } from "../../../src/common/base/span.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 
 export function checkSplits(state: ShardState): void {
   const { handedOn, inbound, keyspaces, origin, outbound } = state;

@@ -4,31 +4,31 @@
  * taken before the entry.
  */
 
-import { assert, defined } from "../../src/common/base/assert.ts";
-import { bytesEqual, bytesToHex } from "../../src/common/base/bytes.ts";
-import { GRACE_MS, SUCCESSION_GRACE_MS } from "../../src/common/base/time/lease-timing.ts";
-import { spansEqual } from "../../src/common/base/span.ts";
+import { assert, defined } from "../../../src/common/base/assert.ts";
+import { bytesEqual, bytesToHex } from "../../../src/common/base/bytes.ts";
+import { GRACE_MS, SUCCESSION_GRACE_MS } from "../../../src/common/base/time/lease-timing.ts";
+import { spansEqual } from "../../../src/common/base/span.ts";
 import { flawOfMemory, lossOfMemory, type MemoryPicture, pictureOfMemory } from "./requests.ts";
-import type { ShardResult } from "../../src/directory/machine/shard/answers.ts";
-import type { RecordChange, ShardEvent } from "../../src/directory/machine/shard/events.ts";
-import { nextDueMs } from "../../src/directory/machine/shard/leases/due.ts";
+import type { ShardResult } from "../../../src/directory/machine/shard/answers.ts";
+import type { RecordChange, ShardEvent } from "../../../src/directory/machine/shard/events.ts";
+import { nextDueMs } from "../../../src/directory/machine/shard/leases/due.ts";
 import {
   effectiveMs,
   type Grace,
   outlasts,
-} from "../../src/directory/machine/shard/leases/grace.ts";
+} from "../../../src/directory/machine/shard/leases/grace.ts";
 import {
   deadlineMs,
   latestOf,
   sessionOf,
-} from "../../src/directory/machine/shard/leases/leases.ts";
+} from "../../../src/directory/machine/shard/leases/leases.ts";
 import { checkLedgerDelta, type LedgerEnd, ledgerEnd } from "./shard-ledger.ts";
-import { keepsMinimum } from "../../src/directory/machine/shard/moves/in-sync.ts";
+import { keepsMinimum } from "../../../src/directory/machine/shard/moves/in-sync.ts";
 import { checkMoves } from "./shard-moves.ts";
 import { checkTiling } from "./shard-ranges.ts";
-import { isClosed } from "../../src/directory/machine/shard/ranges/ranges.ts";
-import { compareSlots } from "../../src/directory/machine/shard/ranges/slots.ts";
-import { sameRecord } from "../../src/directory/machine/shard/ranges/store/statuses.ts";
+import { isClosed } from "../../../src/directory/machine/shard/ranges/ranges.ts";
+import { compareSlots } from "../../../src/directory/machine/shard/ranges/slots.ts";
+import { sameRecord } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { checkIncarnations } from "./shard-sessions.ts";
 import { checkSplits } from "./shard-split.ts";
 import type {
@@ -37,13 +37,13 @@ import type {
   Overlap,
   Session,
   ShardState,
-} from "../../src/directory/machine/shard/state.ts";
+} from "../../../src/directory/machine/shard/state.ts";
 import {
   type Owner,
   type RangeRecord,
   type RangeSlot,
   sameOwner,
-} from "../../src/directory/machine/shard/types.ts";
+} from "../../../src/directory/machine/shard/types.ts";
 
 /** The state before an entry, as far as the delta checks look at it. */
 export interface ShardPicture {

@@ -1,7 +1,7 @@
 // Steps that do not help (law 59), one case each. `npm run sim -- --planner` draws and mixes them.
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../src/common/base/prng.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Fault } from "../gray/waits/fault.ts";
 import { anyKey, edge, hotKey, type Load, LOADS } from "./loads.ts";
 import { CALLERS, KEYS, KEYSPACE, Stage } from "./stage.ts";

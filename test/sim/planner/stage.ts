@@ -18,7 +18,7 @@ import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
 import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";
 import { cadastreOf, clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import { SHARD, VirtualCluster } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { Fault } from "../gray/waits/fault.ts";
 
 export const KEYSPACE = "kv";

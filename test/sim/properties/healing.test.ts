@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from "vitest";
-import { there } from "../../there.ts";
+import { there } from "../../kit/there.ts";
 import { runSeed } from "../run-seed.ts";
 import type { SimWorld } from "../world.ts";
 

@@ -20,12 +20,12 @@ import type {
 import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
 import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
 import type { ShardEvent } from "../../../src/directory/machine/shard/events.ts";
-import { checkShard, checkShardDelta, pictureOfShard } from "../../invariants/shard.ts";
+import { checkShard, checkShardDelta, pictureOfShard } from "../invariants/shard.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { Owner } from "../../../src/directory/machine/shard/types.ts";
 import type { Entry } from "../../../src/directory/raft/types.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
-import { factsOf } from "../../machine/shard/harness.ts";
+import { factsOf } from "../../directory/machine/shard/harness.ts";
 import { checkReleased } from "../checkers/p16-one-owner.ts";
 import { EpochsChecker } from "../checkers/p17-epochs.ts";
 import { SessionsChecker } from "../checkers/p18-sessions.ts";

@@ -6,7 +6,7 @@ import type {
   RootEvent,
   RootRequest,
 } from "../../../src/directory/machine/root/commands.ts";
-import { checkRoot, checkRootDelta, pictureOfRoot } from "../../invariants/root.ts";
+import { checkRoot, checkRootDelta, pictureOfRoot } from "../invariants/root.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import { BrokenProperty } from "./must.ts";
 import { Oracle } from "./oracle.ts";

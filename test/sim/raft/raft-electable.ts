@@ -12,7 +12,7 @@ import { RaftCore } from "../../../src/directory/raft/core.ts";
 import type { Outbound } from "../../../src/directory/raft/output.ts";
 import { isQuorum } from "../../../src/directory/raft/quorum.ts";
 import type { RaftConfig } from "../../../src/directory/raft/types.ts";
-import type { Given } from "../../raft/checked-core.ts";
+import type { Given } from "../../directory/raft/checked-core.ts";
 import type { SimDisk } from "./raft-disk.ts";
 
 interface Stored {

@@ -15,7 +15,7 @@ import {
 import { RaftCore } from "../../../src/directory/raft/core.ts";
 import { ticksPerSleep } from "../../../src/directory/raft/idle.ts";
 import type { Input } from "../../../src/directory/raft/input.ts";
-import { checkStep } from "../../invariants/raft.ts";
+import { checkStep } from "../invariants/raft.ts";
 import type { Fetch, Outbound, Output } from "../../../src/directory/raft/output.ts";
 import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
 import {
@@ -24,7 +24,7 @@ import {
   type RaftConfig,
   type SnapshotPoint,
 } from "../../../src/directory/raft/types.ts";
-import type { Given } from "../../raft/checked-core.ts";
+import type { Given } from "../../directory/raft/checked-core.ts";
 import { IdleChecker } from "../checkers/raft/idle-groups.ts";
 import { RaftCheckers } from "./raft-checkers.ts";
 import { SimDisk } from "./raft-disk.ts";

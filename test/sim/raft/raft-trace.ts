@@ -7,7 +7,7 @@ import { isJoint } from "../../../src/directory/raft/configuration.ts";
 import type { Input } from "../../../src/directory/raft/input.ts";
 import type { Output } from "../../../src/directory/raft/output.ts";
 import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
-import { inputToText, outputToText } from "../../raft/step-text.ts";
+import { inputToText, outputToText } from "../../directory/raft/step-text.ts";
 
 const LINES_KEPT = 80;
 

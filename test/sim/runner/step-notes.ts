@@ -3,7 +3,7 @@
  */
 
 import { isJoint, isVoter } from "../../../src/directory/raft/configuration.ts";
-import { inputToText, outputToText } from "../../raft/step-text.ts";
+import { inputToText, outputToText } from "../../directory/raft/step-text.ts";
 import { hasIdleHeartbeat } from "../checkers/raft/idle-groups.ts";
 import type { Step } from "../properties/group-history.ts";
 import type { Trace } from "./trace.ts";

@@ -9,7 +9,7 @@ import type { EventHistory } from "../../../src/directory/fanout/history.ts";
 import { Digest } from "../../../src/directory/machine/common/digest.ts";
 import type { GroupMachine, SnapshotCut } from "../../../src/directory/machine/group.ts";
 import { isJoint } from "../../../src/directory/raft/configuration.ts";
-import { checkStep } from "../../invariants/raft.ts";
+import { checkStep } from "../invariants/raft.ts";
 import type { RaftConfig } from "../../../src/directory/raft/types.ts";
 import type { GroupSnapshots } from "../../../src/directory/replica/snapshots/group-snapshots.ts";
 import type { LogStore, Transport } from "../../../src/directory/replica/ports.ts";

@@ -1,24 +1,24 @@
 // A cluster under steady churn in virtual time. Every round does the same with new names, and ends
 // with as many nodes, keyspaces, watches and clients as it began with. Two servers, the router, the
 // nodes "a" and "b" and the application never restart, so whatever they fail to drop piles up.
-import { type ServerId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Cadastre } from "../../src/library/connect/cadastre.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import { receiptOf } from "../../src/library/node/moving/receipts.ts";
-import type { StorageNode } from "../../src/library/join/storage-node.ts";
-import { MOVER_LIMITS } from "../../src/library/replication/limits.ts";
-import { namespaceOf } from "../../src/library/replication/range-mover.ts";
-import type { Routes } from "../../src/library/routes/routes.ts";
-import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
-import { MemoryStore } from "../../src/testing/replication/memory-store.ts";
-import { MemoryTransfers } from "../../src/testing/replication/memory-transfers.ts";
-import { cadastreOf, routerOver, VirtualClients } from "../kit/virtual/clients.ts";
-import { VirtualCluster } from "../kit/virtual/cluster.ts";
-import { hasSettled, pass } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import { type ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Cadastre } from "../../../src/library/connect/cadastre.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { receiptOf } from "../../../src/library/node/moving/receipts.ts";
+import type { StorageNode } from "../../../src/library/join/storage-node.ts";
+import { MOVER_LIMITS } from "../../../src/library/replication/limits.ts";
+import { namespaceOf } from "../../../src/library/replication/range-mover.ts";
+import type { Routes } from "../../../src/library/routes/routes.ts";
+import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
+import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";
+import { cadastreOf, routerOver, VirtualClients } from "../../kit/virtual/clients.ts";
+import { VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { hasSettled, pass } from "../../kit/virtual/time.ts";
+import { there } from "../../kit/there.ts";
 
 const LEASE_MS = 15_000;
 const ROUND_MS_MAX = 300_000;

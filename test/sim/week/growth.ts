@@ -1,6 +1,6 @@
 // Which holders grow with the churn (law 45). A leak grows between nearly any two samples, in
 // proportion to the rounds. What is kept for a time, or only fluctuates, soon stops doing so.
-import { there } from "../there.ts";
+import { there } from "../../kit/there.ts";
 import type { Size, Sizes } from "./heap.ts";
 
 /**

@@ -3,43 +3,47 @@
 import type { Runtime } from "node:inspector";
 import { Session } from "node:inspector/promises";
 import { expect, test } from "vitest";
-import { type Epoch, FIRST_SHARD, type Revision } from "../../src/common/base/brands.ts";
-import { shortAscii, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
-import { FailedMoves } from "../../src/directory/balancer/observe/failed-moves.ts";
-import { Trend } from "../../src/directory/balancer/observe/load/trend.ts";
-import { Observations } from "../../src/directory/balancer/observe/observations.ts";
-import { rememberShard } from "../../src/directory/machine/root/shards.ts";
-import { emptyRoot } from "../../src/directory/machine/root/state.ts";
-import { finish } from "../../src/directory/machine/shard/moves/moves.ts";
+import { type Epoch, FIRST_SHARD, type Revision } from "../../../src/common/base/brands.ts";
+import { shortAscii, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { FailedMoves } from "../../../src/directory/balancer/observe/failed-moves.ts";
+import { Trend } from "../../../src/directory/balancer/observe/load/trend.ts";
+import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
+import { rememberShard } from "../../../src/directory/machine/root/shards.ts";
+import { emptyRoot } from "../../../src/directory/machine/root/state.ts";
+import { finish } from "../../../src/directory/machine/shard/moves/moves.ts";
 import {
   RangeCaches,
   RangeRows,
-} from "../../src/directory/machine/shard/ranges/store/range-rows.ts";
+} from "../../../src/directory/machine/shard/ranges/store/range-rows.ts";
 import {
   FIRST_STATUS,
   StatusPool,
-} from "../../src/directory/machine/shard/ranges/store/statuses.ts";
-import { RouteMemo } from "../../src/directory/server/calls/records.ts";
-import { CallerSecret } from "../../src/library/client/calls/caller-secret.ts";
-import { ShardMapCache } from "../../src/library/client/shards/map-cache.ts";
-import { UnknownEpochs } from "../../src/library/fence/guard/unknown-epochs.ts";
-import { HoldTable } from "../../src/library/fence/leases/hold-table.ts";
-import { WatchView } from "../../src/library/fence/leases/watch-view.ts";
-import { KeyspaceKinds, withLayouts } from "../../src/library/fence/lineage/keyspace-kinds.ts";
-import { NodeHistory } from "../../src/library/fence/lineage/node-history.ts";
-import { withEpochs } from "../../src/library/fence/lineage/node-lineage.ts";
-import { SeatEventQueue } from "../../src/library/fence/seat-events.ts";
-import { endpointOf } from "../../src/library/http-client/endpoint.ts";
-import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
-import { Horizon } from "../../src/library/replication/store/horizon.ts";
-import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
-import { MemoryStore } from "../../src/testing/replication/memory-store.ts";
-import { rangeWith, ShardHarness, shardWithKeyspace } from "../machine/shard/harness.ts";
-import { there } from "../there.ts";
+} from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
+import { RouteMemo } from "../../../src/directory/server/calls/records.ts";
+import { CallerSecret } from "../../../src/library/client/calls/caller-secret.ts";
+import { ShardMapCache } from "../../../src/library/client/shards/map-cache.ts";
+import { UnknownEpochs } from "../../../src/library/fence/guard/unknown-epochs.ts";
+import { HoldTable } from "../../../src/library/fence/leases/hold-table.ts";
+import { WatchView } from "../../../src/library/fence/leases/watch-view.ts";
+import { KeyspaceKinds, withLayouts } from "../../../src/library/fence/lineage/keyspace-kinds.ts";
+import { NodeHistory } from "../../../src/library/fence/lineage/node-history.ts";
+import { withEpochs } from "../../../src/library/fence/lineage/node-lineage.ts";
+import { SeatEventQueue } from "../../../src/library/fence/seat-events.ts";
+import { endpointOf } from "../../../src/library/http-client/endpoint.ts";
+import { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
+import { Horizon } from "../../../src/library/replication/store/horizon.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
+import {
+  rangeWith,
+  ShardHarness,
+  shardWithKeyspace,
+} from "../../directory/machine/shard/harness.ts";
+import { there } from "../../kit/there.ts";
 import type { LIMITED } from "./growth.ts";
-import { MOVES_VERSION } from "../../src/directory/machine/common/versions.ts";
+import { MOVES_VERSION } from "../../../src/directory/machine/common/versions.ts";
 
 const KEY = utf8ToBytes("key");
 

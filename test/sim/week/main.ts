@@ -1,7 +1,7 @@
 // Runs the churn and fails if anything keeps growing (docs/internals/testing.md). It is a process
 // of its own, because it measures the whole heap.
 //
-//   node --import ./test/typescript.mjs test/week/main.ts [--hours H] [--round-seconds S]
+//   node --import ./test/typescript.mjs test/sim/week/main.ts [--hours H] [--round-seconds S]
 import { parseArgs } from "node:util";
 import { Churn, STORAGE } from "./churn.ts";
 import { Growth, LIMITED } from "./growth.ts";

@@ -2,9 +2,9 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { ENGINE_FLAGS } from "../engine.ts";
+import { ENGINE_FLAGS } from "../../engine.ts";
 
-const TYPESCRIPT = new URL("../typescript.mjs", import.meta.url).href;
+const TYPESCRIPT = new URL("../../typescript.mjs", import.meta.url).href;
 const MAIN = fileURLToPath(new URL("main.ts", import.meta.url));
 const LIMIT_MS = 600_000;
 

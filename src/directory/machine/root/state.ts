@@ -1,6 +1,6 @@
 /**
  * The state of the root: the cluster, its keyspaces and the coarse map, storage nodes. SPEC.md
- * states the invariants, test/invariants/root.ts checks them.
+ * states the invariants, test/sim/invariants/root.ts checks them.
  */
 
 import {

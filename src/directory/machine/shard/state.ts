@@ -3,7 +3,7 @@
  *
  * Only the shard machine's own modules change it, inside apply(). Iteration goes over ordered maps
  * alone; `rangesById`, `intended` and `succeeding` are for look-ups. SPEC.md states the invariants,
- * test/invariants/shard.ts checks them.
+ * test/sim/invariants/shard.ts checks them.
  */
 
 import {

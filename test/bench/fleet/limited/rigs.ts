@@ -1,7 +1,7 @@
 /** A fleet that holds all its leases, on Cadastre or on etcd, with each side on its own cores. */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../../src/common/wire/limits.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Setting } from "../../bench.ts";
 import { EtcdCluster } from "../../clusters/etcd-cluster.ts";
 import { issueCertificates, OurCluster } from "../../clusters/our-cluster.ts";

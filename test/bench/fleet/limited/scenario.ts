@@ -3,7 +3,7 @@
  * in three ways, and come back from a slowdown and a pause. etcd then gets the same limit.
  */
 
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../../bench.ts";
 import { withOwnCleanups } from "../../replication/own-cluster.ts";
 import { atMost, type RowHead } from "../../report/results.ts";

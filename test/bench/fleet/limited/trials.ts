@@ -4,7 +4,7 @@
  */
 
 import { delay } from "../../../kit/processes/waiting.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Setting } from "../../bench.ts";
 import { coresBetween, readCpu } from "../../load/load.ts";
 import { pin } from "../cores.ts";

@@ -5,7 +5,7 @@ import type { Cadastre } from "../../../../src/index.ts";
 import { temporaryFolder } from "../../../kit/processes/cleanups.ts";
 import { freeBasePort } from "../../../kit/processes/ports.ts";
 import { delay, until } from "../../../kit/processes/waiting.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Setting } from "../../bench.ts";
 import { startPrograms } from "../../clusters/builds.ts";
 import type { Contestant } from "../contestants.ts";

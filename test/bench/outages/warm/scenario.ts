@@ -6,7 +6,7 @@
 
 import type { Routes } from "../../../../src/index.ts";
 import { delay } from "../../../kit/processes/waiting.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Finding, Scenario, Setting } from "../../bench.ts";
 import { atMost, overRounds } from "../../report/results.ts";
 import { percentile } from "../../statistics.ts";

@@ -5,11 +5,11 @@
 
 import { writeSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import type { Bytes } from "../../../src/common/base/bytes.ts";
-import type { DurableStep } from "../../../src/directory/replica/ports.ts";
-import { openLevelDb } from "../../../src/directory/storage/level-db.ts";
-import { createLogStore, openLogStore } from "../../../src/directory/storage/log/log-store.ts";
-import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import type { Bytes } from "../../../../src/common/base/bytes.ts";
+import type { DurableStep } from "../../../../src/directory/replica/ports.ts";
+import { openLevelDb } from "../../../../src/directory/storage/level-db.ts";
+import { createLogStore, openLogStore } from "../../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../../src/common/disk/node-files.ts";
 import type { Mark } from "../judge.ts";
 import { IDENTITY, REPLICAS, Script } from "../script.ts";
 

@@ -3,15 +3,15 @@
  * found. A process of its own, because LevelDB may abort or spin on bytes that it did not write.
  */
 
-import { assert, defined } from "../../../src/common/base/assert.ts";
-import { inspectDataDir } from "../../../src/directory/storage/data-dir.ts";
-import { isDistrust, StorageError } from "../../../src/common/disk/errors.ts";
+import { assert, defined } from "../../../../src/common/base/assert.ts";
+import { inspectDataDir } from "../../../../src/directory/storage/data-dir.ts";
+import { isDistrust, StorageError } from "../../../../src/common/disk/errors.ts";
 import {
   createLogStore,
   type OpenedLogStore,
   openLogStore,
-} from "../../../src/directory/storage/log/log-store.ts";
-import { entryOf, hardStateOf, stepOf } from "../../conformance/log-steps.ts";
+} from "../../../../src/directory/storage/log/log-store.ts";
+import { entryOf, hardStateOf, stepOf } from "../../../kit/conformance/log-steps.ts";
 import type { Found } from "../judge.ts";
 import { digestOf, IDENTITY, REPLICAS } from "../script.ts";
 

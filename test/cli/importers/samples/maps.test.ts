@@ -3,12 +3,12 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { defined } from "../../src/common/base/assert.ts";
-import { type ImportedMap, isImportable } from "../../src/cli/importers/imported-map.ts";
-import { tidbKey } from "../../src/common/keys/index.ts";
-import { tokenToKey } from "../../src/common/keys/token.ts";
-import { importDetected, kindsOf, ownerOfKey, tokenShares } from "../importers/maps.ts";
-import { CASSANDRA_KEYS } from "../importers/oracles.ts";
+import { defined } from "../../../../src/common/base/assert.ts";
+import { type ImportedMap, isImportable } from "../../../../src/cli/importers/imported-map.ts";
+import { tidbKey } from "../../../../src/common/keys/index.ts";
+import { tokenToKey } from "../../../../src/common/keys/token.ts";
+import { importDetected, kindsOf, ownerOfKey, tokenShares } from "../maps.ts";
+import { CASSANDRA_KEYS } from "../oracles.ts";
 
 function sample(name: string): ImportedMap {
   const folder = defined(process.env["CADASTRE_SAMPLE_MAPS"], "the samples' folder is named");

@@ -1,9 +1,9 @@
 // Maps as people capture them give the same ranges as the clean listing, in every format.
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type ImportedMap, isImportable } from "../../../src/cli/importers/imported-map.ts";
-import { decodeText, NotTextError } from "../../../src/common/text/decode.ts";
-import { generateMap } from "../../fixtures/generate-map.ts";
+import { type ImportedMap, isImportable } from "../../../../src/cli/importers/imported-map.ts";
+import { decodeText, NotTextError } from "../../../../src/common/text/decode.ts";
+import { generateMap } from "../../../fixtures/generate-map.ts";
 import { findingsOf, fixture, importDetected } from "../maps.ts";
 
 const JSONL = generateMap({ ranges: 3, owners: 2, seed: 1 });

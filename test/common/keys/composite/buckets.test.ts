@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
-import { spanContains } from "../../../src/common/base/span.ts";
+import { bytesToHex, compareBytes } from "../../../../src/common/base/bytes.ts";
+import { spanContains } from "../../../../src/common/base/span.ts";
 import {
   bucketKey,
   type Buckets,
@@ -14,8 +14,8 @@ import {
   type Span,
   spansOf,
   tupleToKey,
-} from "../../../src/common/keys/index.ts";
-import { bucketOf } from "../../../src/common/keys/composite/buckets.ts";
+} from "../../../../src/common/keys/index.ts";
+import { bucketOf } from "../../../../src/common/keys/composite/buckets.ts";
 
 interface Row {
   readonly key: Bytes;

@@ -1,15 +1,15 @@
 // Where a key's tenant begins and ends, and which split keys leave every tenant whole.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToUtf8, compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { type Span, spanContains } from "../../../src/common/base/span.ts";
+import { bytesToUtf8, compareBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { type Span, spanContains } from "../../../../src/common/base/span.ts";
 import {
   betweenTenants,
   isWithinTenant,
   partedTenant,
   tenantOf,
-} from "../../../src/common/keys/composite/tenants.ts";
-import { tupleSpan, tupleToKey } from "../../../src/common/keys/composite/tuple.ts";
+} from "../../../../src/common/keys/composite/tenants.ts";
+import { tupleSpan, tupleToKey } from "../../../../src/common/keys/composite/tuple.ts";
 
 const SLASH = { tenantSeparator: "/" };
 

@@ -1,16 +1,16 @@
 // Tuples: FoundationDB's bytes, and an order that is stated here without any encoding.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import { spanContains } from "../../../src/common/base/span.ts";
+import { bytesToHex, compareBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { spanContains } from "../../../../src/common/base/span.ts";
 import {
   keyToTuple,
   type Tuple,
   type TupleElement,
   tupleSpan,
   tupleToKey,
-} from "../../../src/common/keys/index.ts";
+} from "../../../../src/common/keys/index.ts";
 
 const nearPowers = fc
   .tuple(fc.nat(10), fc.bigInt(-2n, 2n), fc.constantFrom(1n, -1n))

@@ -1,9 +1,9 @@
 /** Arbitrary calls about backups, restores and recovery. */
 
 import * as fc from "fast-check";
-import type { Epoch, GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import type { Span } from "../../../src/common/base/span.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import type { Epoch, GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import type { Span } from "../../../../src/common/base/span.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import type { Words } from "./words.ts";
 
 const whole = <T extends number>(min = 0, max = 2 ** 31) =>

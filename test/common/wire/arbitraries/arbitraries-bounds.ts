@@ -1,8 +1,8 @@
 /** Arbitrary changes of ranges' bounds, made of the words that all services share. */
 
 import * as fc from "fast-check";
-import type { Epoch, Revision } from "../../../src/common/base/brands.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import type { Epoch, Revision } from "../../../../src/common/base/brands.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import type { Pair, Words } from "./words.ts";
 
 export const anyWish: fc.Arbitrary<api.BoundsWish | undefined> = fc.option(

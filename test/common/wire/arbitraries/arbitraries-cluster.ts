@@ -1,8 +1,8 @@
 /** Arbitrary states of a group, as a server tells them. */
 
 import * as fc from "fast-check";
-import type { GroupId, Revision, ServerId, Term } from "../../../src/common/base/brands.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import type { GroupId, Revision, ServerId, Term } from "../../../../src/common/base/brands.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 
 const anyServer = fc.integer({
   min: 1,

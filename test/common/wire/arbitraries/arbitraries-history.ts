@@ -1,9 +1,9 @@
 /** Arbitrary calls about the ownership history. */
 
 import * as fc from "fast-check";
-import type { Epoch, Revision } from "../../../src/common/base/brands.ts";
-import type { Span } from "../../../src/common/base/span.ts";
-import type { Header, Owner } from "../../../src/common/wire/api.ts";
+import type { Epoch, Revision } from "../../../../src/common/base/brands.ts";
+import type { Span } from "../../../../src/common/base/span.ts";
+import type { Header, Owner } from "../../../../src/common/wire/api.ts";
 
 export function historySamples(
   header: fc.Arbitrary<Header>,

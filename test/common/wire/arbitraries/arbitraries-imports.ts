@@ -1,8 +1,8 @@
 /** Random parts of an import, with start keys that the wire accepts. */
 
 import * as fc from "fast-check";
-import { type Bytes, compareBytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import { type Bytes, compareBytes, EMPTY_BYTES } from "../../../../src/common/base/bytes.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 
 type Head = Omit<api.StageImportRequest, "rows"> & { readonly keys: readonly Bytes[] };
 

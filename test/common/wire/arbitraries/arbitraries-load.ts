@@ -1,7 +1,7 @@
 /** Arbitrary requests and answers of ReportLoad, ReportReadiness and GetLoad. */
 
 import * as fc from "fast-check";
-import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { Epoch } from "../../../../src/common/base/brands.ts";
 import type { Words } from "./words.ts";
 
 const [count, flag] = [fc.maxSafeNat(), fc.boolean()];

@@ -1,7 +1,7 @@
 /** Arbitrary requests and answers of the Moves service. */
 
 import * as fc from "fast-check";
-import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
 import type { Words } from "./words.ts";
 
 const positive = <T extends number>(max = Number.MAX_SAFE_INTEGER): fc.Arbitrary<T> =>

@@ -1,8 +1,8 @@
 /** Arbitrary calls about placement and the life cycle of nodes and keyspaces. */
 
 import * as fc from "fast-check";
-import type { Incarnation } from "../../../src/common/base/brands.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import type { Pair, Words } from "./words.ts";
 
 const count = fc.maxSafeNat();

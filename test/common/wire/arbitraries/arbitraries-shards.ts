@@ -1,9 +1,9 @@
 /** Arbitrary calls about metadata shards. */
 
 import * as fc from "fast-check";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import type { Span } from "../../../src/common/base/span.ts";
-import type { Header } from "../../../src/common/wire/api.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import type { Span } from "../../../../src/common/base/span.ts";
+import type { Header } from "../../../../src/common/wire/api.ts";
 
 export function shardSamples(
   { header, name }: { header: fc.Arbitrary<Header>; name: fc.Arbitrary<string> },

@@ -1,9 +1,9 @@
 /** Arbitrary watches and their frames, made of the words that all services share. */
 
 import * as fc from "fast-check";
-import type { Revision } from "../../../src/common/base/brands.ts";
-import { type Span, WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import type { Revision } from "../../../../src/common/base/brands.ts";
+import { type Span, WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 
 interface Words {
   readonly nameOrNone: fc.Arbitrary<string | undefined>;

@@ -9,9 +9,9 @@ import {
   type Revision,
   type ServerId,
   type Term,
-} from "../../../src/common/base/brands.ts";
-import { compareBytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
-import { isValidSpan, type Span } from "../../../src/common/base/span.ts";
+} from "../../../../src/common/base/brands.ts";
+import { compareBytes, EMPTY_BYTES } from "../../../../src/common/base/bytes.ts";
+import { isValidSpan, type Span } from "../../../../src/common/base/span.ts";
 import { backupSamples, lineageSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, ownStatus, watchStatus } from "./arbitraries-cluster.ts";
@@ -22,10 +22,10 @@ import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-pla
 import { historySamples } from "./arbitraries-history.ts";
 import { shardSamples } from "./arbitraries-shards.ts";
 import { watchPair } from "./arbitraries-watch.ts";
-import { HASH_FUNCTIONS } from "../../../src/directory/machine/root/types.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-import type { ApiServices, ServerStream, Unary } from "../../../src/common/wire/api-services.ts";
-import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../../src/common/wire/limits.ts";
+import { HASH_FUNCTIONS } from "../../../../src/directory/machine/root/types.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
+import type { ApiServices, ServerStream, Unary } from "../../../../src/common/wire/api-services.ts";
+import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../../../src/common/wire/limits.ts";
 import { checkSamples, copySamples, operatorSamples } from "./arbitraries-moves.ts";
 import { importPart } from "./arbitraries-imports.ts";
 import type { Pair } from "./words.ts";

@@ -7,10 +7,10 @@ import type {
   LogTimeMs,
   ReplicaId,
   Term,
-} from "../../../src/common/base/brands.ts";
-import { configurationOf } from "../../../src/directory/raft/configuration.ts";
-import type { Envelope, Message } from "../../../src/directory/raft/messages.ts";
-import type { Entry } from "../../../src/directory/raft/types.ts";
+} from "../../../../src/common/base/brands.ts";
+import { configurationOf } from "../../../../src/directory/raft/configuration.ts";
+import type { Envelope, Message } from "../../../../src/directory/raft/messages.ts";
+import type { Entry } from "../../../../src/directory/raft/types.ts";
 
 const integer = (min = 0, max = Number.MAX_SAFE_INTEGER): fc.Arbitrary<number> =>
   fc.oneof(

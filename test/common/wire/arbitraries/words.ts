@@ -1,9 +1,9 @@
 /** What the files of arbitraries share. */
 
 import type * as fc from "fast-check";
-import type { GroupId } from "../../../src/common/base/brands.ts";
-import type { Span } from "../../../src/common/base/span.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import type { Span } from "../../../../src/common/base/span.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 
 /** Arbitraries of what many messages hold. */
 export interface Words {

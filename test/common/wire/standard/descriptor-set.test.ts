@@ -1,8 +1,8 @@
 // Whether the bytes of descriptors are right is judged with protoc (test/integration/foreign).
 import descriptor from "protobufjs/ext/descriptor/index.js";
 import { expect, test } from "vitest";
-import { methodRows } from "../../../src/common/wire/methods.ts";
-import { DescriptorSet } from "../../../src/common/wire/standard/descriptor-set.ts";
+import { methodRows } from "../../../../src/common/wire/methods.ts";
+import { DescriptorSet } from "../../../../src/common/wire/standard/descriptor-set.ts";
 
 const set = new DescriptorSet();
 

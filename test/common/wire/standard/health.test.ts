@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ok } from "../../../src/common/base/result.ts";
-import { HEALTH, type ServingStatus } from "../../../src/common/wire/standard/health.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { HEALTH, type ServingStatus } from "../../../../src/common/wire/standard/health.ts";
 
 /** Tags and values by hand, from the numbers that grpc-proto publishes. */
 const STATUS_BYTES: readonly (readonly [ServingStatus, string])[] = [

@@ -9,7 +9,7 @@ import {
   REFLECTION_PATHS,
   REFLECTION_REQUEST_BYTES_MAX,
   Reflector,
-} from "../../../src/common/wire/standard/reflection.ts";
+} from "../../../../src/common/wire/standard/reflection.ts";
 
 const NOT_FOUND = 5;
 const INVALID_ARGUMENT = 3;

@@ -1,15 +1,15 @@
 // A keyspace under load in simulated time, one second per step. Its keys fall into cells, and a
 // range is a run of cells. As on a server, loads are averages over a window that a split restarts.
-import { planByLoad } from "../../../src/directory/balancer/choose/by-load/search.ts";
+import { planByLoad } from "../../../../src/directory/balancer/choose/by-load/search.ts";
 import type {
   LoadedNode,
   LoadedRange,
   LoadPicture,
   LoadPlan,
   Measured,
-} from "../../../src/directory/balancer/view/load/picture.ts";
-import type { Step } from "../../../src/directory/balancer/step.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/directory/balancer/view/load/picture.ts";
+import type { Step } from "../../../../src/directory/balancer/step.ts";
+import { there } from "../../../kit/there.ts";
 
 export const WINDOW_S = 60;
 const MOVE_S = 3;

@@ -1,7 +1,7 @@
 // Balancing by load where only a few of the ranges are tracked.
 import { expect, test } from "vitest";
-import { LOAD_TUNING } from "../../../src/directory/balancer/view/load/picture.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
+import { LOAD_TUNING } from "../../../../src/directory/balancer/view/load/picture.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
 import { sum } from "./load-model.ts";
 import { PlannedShard, type PlannedShardOptions } from "./planned-shard.ts";
 

@@ -1,23 +1,26 @@
 // A large keyspace in simulated time, one second per step, with a real shard, load windows and
 // planner. Only the storage nodes are modelled. A hand-over ends within the second of its plan.
-import { LoadAdvisor } from "../../../src/directory/balancer/choose/by-load/advisor.ts";
-import type { Report } from "../../../src/directory/balancer/observe/load/report.ts";
-import { LoadWindows } from "../../../src/directory/balancer/observe/load/windows.ts";
-import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
-import { plan } from "../../../src/directory/balancer/planner.ts";
-import { isGrant, type Step } from "../../../src/directory/balancer/step.ts";
-import { clusterView, type ViewSource } from "../../../src/directory/balancer/view/read-cluster.ts";
-import type { Incarnation } from "../../../src/common/base/brands.ts";
-import { largest } from "../../../src/common/base/collections/largest.ts";
-import { NO_USAGE, REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../src/common/base/usage.ts";
-import type { EntryMeta } from "../../../src/directory/machine/group.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import { LoadAdvisor } from "../../../../src/directory/balancer/choose/by-load/advisor.ts";
+import type { Report } from "../../../../src/directory/balancer/observe/load/report.ts";
+import { LoadWindows } from "../../../../src/directory/balancer/observe/load/windows.ts";
+import { Observations } from "../../../../src/directory/balancer/observe/observations.ts";
+import { plan } from "../../../../src/directory/balancer/planner.ts";
+import { isGrant, type Step } from "../../../../src/directory/balancer/step.ts";
+import {
+  clusterView,
+  type ViewSource,
+} from "../../../../src/directory/balancer/view/read-cluster.ts";
+import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import { largest } from "../../../../src/common/base/collections/largest.ts";
+import { NO_USAGE, REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../../src/common/base/usage.ts";
+import type { EntryMeta } from "../../../../src/directory/machine/group.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
 import { keyspaceWith, SETTINGS } from "../../machine/root/harness.ts";
 import { grantItem, GROUP } from "../../machine/shard/harness.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { there } from "../../there.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { there } from "../../../kit/there.ts";
 import { nodesOf, sum } from "./load-model.ts";
 
 const REPORT_S = REPORT_EVERY_MS / 1_000;

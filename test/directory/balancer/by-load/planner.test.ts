@@ -1,12 +1,12 @@
 // The load planner, on single pictures and over simulated time.
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { planByLoad } from "../../../src/directory/balancer/choose/by-load/search.ts";
+import { planByLoad } from "../../../../src/directory/balancer/choose/by-load/search.ts";
 import {
   LOAD_TUNING,
   type LoadPicture,
-} from "../../../src/directory/balancer/view/load/picture.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/directory/balancer/view/load/picture.ts";
+import { there } from "../../../kit/there.ts";
 import {
   cells,
   dealt,

@@ -1,8 +1,8 @@
 // Reads that any copy may answer, in the load windows that the planner reads.
 import { expect, test } from "vitest";
-import { NO_USAGE } from "../../../src/common/base/usage.ts";
+import { NO_USAGE } from "../../../../src/common/base/usage.ts";
 import { SETTINGS } from "../../machine/root/harness.ts";
-import { there } from "../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { nodesOf } from "./load-model.ts";
 import { PlannedShard } from "./planned-shard.ts";
 

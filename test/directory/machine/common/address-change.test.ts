@@ -1,15 +1,15 @@
 /** Old addresses never come back, in whatever order entries come, and over snapshots. */
 
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../src/common/base/brands.ts";
-import { encode } from "../../../src/common/base/codec.ts";
-import type { SetAddresses } from "../../../src/directory/machine/common/address-change.ts";
-import { BASE_DURATION_MS } from "../../../src/directory/machine/shard/state.ts";
+import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import { encode } from "../../../../src/common/base/codec.ts";
+import type { SetAddresses } from "../../../../src/directory/machine/common/address-change.ts";
+import { BASE_DURATION_MS } from "../../../../src/directory/machine/shard/state.ts";
 import { RootHarness } from "../root/harness.ts";
 import { reasonOf, ShardHarness } from "../shard/harness.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
-import { SHARD } from "../../../src/directory/machine/shard/features.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
+import { SHARD } from "../../../../src/directory/machine/shard/features.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
 
 function change(incarnation: number, sequence: number, address: string): SetAddresses {
   const owner = { nodeId: "n", incarnation: incarnation as Incarnation };

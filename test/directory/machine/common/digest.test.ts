@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Bytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { Digest } from "../../../src/directory/machine/common/digest.ts";
+import { type Bytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Digest } from "../../../../src/directory/machine/common/digest.ts";
 
 function hexOf(...parts: readonly Bytes[]): string {
   const digest = new Digest();

@@ -1,9 +1,9 @@
 /** The floor of request ids, against law 5 as it reads: raised by log time, entry by entry. */
 
 import { expect, test } from "vitest";
-import type { LogTimeMs, Revision } from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { RequestFloor } from "../../../src/directory/machine/common/requests/request-floor.ts";
+import type { LogTimeMs, Revision } from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { RequestFloor } from "../../../../src/directory/machine/common/requests/request-floor.ts";
 
 const MEMORY_MS = 600_000;
 const STEP_MS = 10_000;

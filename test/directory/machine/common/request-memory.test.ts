@@ -1,19 +1,19 @@
 /** The memory of answered requests on its own: against a plain model of law 5, and when full. */
 
 import { expect, test } from "vitest";
-import type { LogTimeMs, Revision } from "../../../src/common/base/brands.ts";
-import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
+import type { LogTimeMs, Revision } from "../../../../src/common/base/brands.ts";
+import { compareStrings } from "../../../../src/common/base/collections/ordered-map.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
 import {
   answerOnce,
   type OnceAnswer,
-} from "../../../src/directory/machine/common/requests/answer-once.ts";
-import { flawOfMemory, lossOfMemory, pictureOfMemory } from "../../invariants/requests.ts";
-import type { RequestId } from "../../../src/directory/machine/common/requests/request-ids.ts";
+} from "../../../../src/directory/machine/common/requests/answer-once.ts";
+import { flawOfMemory, lossOfMemory, pictureOfMemory } from "../../../sim/invariants/requests.ts";
+import type { RequestId } from "../../../../src/directory/machine/common/requests/request-ids.ts";
 import {
   type MemoryBounds,
   RequestMemory,
-} from "../../../src/directory/machine/common/requests/request-memory.ts";
+} from "../../../../src/directory/machine/common/requests/request-memory.ts";
 
 const MEMORY_MS = 600_000;
 const bytesOf = ({ length }: string): number => length;

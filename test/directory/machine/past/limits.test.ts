@@ -1,11 +1,11 @@
 // The limits of earlier cluster versions, which no recorded log is long enough to reach.
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
-import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
-import type { RootCommand, RootResult } from "../../../src/directory/machine/root/commands.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { REGISTRY_BYTES_MAX } from "../../../src/directory/machine/root/nodes.ts";
-import { there } from "../../there.ts";
+import type { GroupId, LogIndex, LogTimeMs, Term } from "../../../../src/common/base/brands.ts";
+import { REVISION_INDEX_LIMIT } from "../../../../src/common/base/brands.ts";
+import type { RootCommand, RootResult } from "../../../../src/directory/machine/root/commands.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import { REGISTRY_BYTES_MAX } from "../../../../src/directory/machine/root/nodes.ts";
+import { there } from "../../../kit/there.ts";
 import { CLUSTER, SETTINGS } from "../root/harness.ts";
 import { ShardHarness } from "../shard/harness.ts";
 

@@ -2,20 +2,28 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { DATA_KINDS, LEASE_MODES } from "../../../src/directory/machine/common/keyspace-modes.ts";
-import type { GroupId, Incarnation, Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { decode } from "../../../src/common/base/codec.ts";
+import {
+  DATA_KINDS,
+  LEASE_MODES,
+} from "../../../../src/directory/machine/common/keyspace-modes.ts";
+import type {
+  GroupId,
+  Incarnation,
+  Revision,
+  ServerId,
+} from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { decode } from "../../../../src/common/base/codec.ts";
 import {
   ROOT_REFUSALS,
   type RootAnswer,
   type RootRequest,
-} from "../../../src/directory/machine/root/commands.ts";
+} from "../../../../src/directory/machine/root/commands.ts";
 import {
   HASH_FUNCTIONS,
   KEYSPACE_KINDS,
   KEYSPACE_STATES,
-} from "../../../src/directory/machine/root/types.ts";
+} from "../../../../src/directory/machine/root/types.ts";
 import {
   anyKey,
   anyText,
@@ -27,7 +35,7 @@ import {
   type Golden,
   maybe,
 } from "../codec-checks.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
 
 const SETTINGS = {
   name: "ks",

@@ -1,13 +1,13 @@
 // The ids of forgotten nodes in the root's state and snapshot.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { bytesToHex } from "../../../src/common/base/bytes.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToHex } from "../../../../src/common/base/bytes.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
 import {
   FORGOTTEN_NODES_MAX,
   forgottenNodesOf,
   noteForgotten,
-} from "../../../src/directory/machine/root/registry/forgotten-nodes.ts";
+} from "../../../../src/directory/machine/root/registry/forgotten-nodes.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness } from "./harness.ts";
 

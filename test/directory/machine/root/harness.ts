@@ -7,16 +7,16 @@ import type {
   Revision,
   ServerId,
   Term,
-} from "../../../src/common/base/brands.ts";
+} from "../../../../src/common/base/brands.ts";
 import type {
   RootAnswer,
   RootCommand,
   RootEvent,
   RootRequest,
   RootResult,
-} from "../../../src/directory/machine/root/commands.ts";
-import { checkRoot, checkRootDelta, pictureOfRoot } from "../../invariants/root.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+} from "../../../../src/directory/machine/root/commands.ts";
+import { checkRoot, checkRootDelta, pictureOfRoot } from "../../../sim/invariants/root.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
 import type {
   ClusterRecord,
   KeyspaceFields,
@@ -24,7 +24,7 @@ import type {
   KeyspaceSettings,
   NodeRecord,
   ProcessStart,
-} from "../../../src/directory/machine/root/types.ts";
+} from "../../../../src/directory/machine/root/types.ts";
 
 export const CLUSTER: ClusterRecord = {
   clusterId: "c1",

@@ -3,16 +3,16 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { bytesToHex, hexToBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { decode, encode } from "../../../src/common/base/codec.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import type { RootCommand } from "../../../src/directory/machine/root/commands.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import { keyspaceFieldsCodec } from "../../../src/directory/machine/root/keyspace-fields.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { inReleasedForm } from "../../../src/directory/machine/past/keyspace-forms.ts";
-import { there } from "../../there.ts";
+import type { GroupId, Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToHex, hexToBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { decode, encode } from "../../../../src/common/base/codec.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import type { RootCommand } from "../../../../src/directory/machine/root/commands.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
+import { keyspaceFieldsCodec } from "../../../../src/directory/machine/root/keyspace-fields.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import { inReleasedForm } from "../../../../src/directory/machine/past/keyspace-forms.ts";
+import { there } from "../../../kit/there.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness, SETTINGS } from "./harness.ts";
 

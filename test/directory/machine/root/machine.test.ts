@@ -7,13 +7,13 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import type { RootCommand, RootRequest } from "../../../src/directory/machine/root/commands.ts";
-import type { ProcessStart } from "../../../src/directory/machine/root/types.ts";
-import { KEYSPACES_MAX } from "../../../src/directory/machine/root/keyspaces.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { firstRequestId } from "../../kit/values.ts";
+} from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import type { RootCommand, RootRequest } from "../../../../src/directory/machine/root/commands.ts";
+import type { ProcessStart } from "../../../../src/directory/machine/root/types.ts";
+import { KEYSPACES_MAX } from "../../../../src/directory/machine/root/keyspaces.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import { firstRequestId } from "../../../kit/values.ts";
 import { CLUSTER, RootHarness, type RootStep } from "./harness.ts";
 import { randomCommand } from "./random-commands.ts";
 

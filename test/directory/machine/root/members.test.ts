@@ -1,13 +1,13 @@
 // The member name that the nodes of one process share, in the root's state, log and snapshot.
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { bytesToHex } from "../../../src/common/base/bytes.ts";
-import { decode, encode } from "../../../src/common/base/codec.ts";
-import { startingHolder } from "../../../src/directory/machine/root/registry/address-claims.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import { checkRoot } from "../../invariants/root.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import type { RegisterNode } from "../../../src/directory/machine/root/registry/register-node.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToHex } from "../../../../src/common/base/bytes.ts";
+import { decode, encode } from "../../../../src/common/base/codec.ts";
+import { startingHolder } from "../../../../src/directory/machine/root/registry/address-claims.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
+import { checkRoot } from "../../../sim/invariants/root.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import type { RegisterNode } from "../../../../src/directory/machine/root/registry/register-node.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness } from "./harness.ts";
 

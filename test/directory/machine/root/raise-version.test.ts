@@ -1,9 +1,9 @@
 // A program cannot read the entry that raises the cluster to a version that it does not support.
 import { expect, test } from "vitest";
-import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
-import { decode, encode } from "../../../src/common/base/codec.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import { raiseTo } from "../../../src/directory/machine/root/servers.ts";
+import { SUPPORTED_VERSION } from "../../../../src/common/base/cluster-version.ts";
+import { decode, encode } from "../../../../src/common/base/codec.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
+import { raiseTo } from "../../../../src/directory/machine/root/servers.ts";
 
 test.each([2, 3, 4, 5])("the entry for version %i keeps its released form", (version) => {
   expect(ROOT.versionOf(raiseTo(version, []))).toBe(2);

@@ -1,9 +1,9 @@
 /** Random commands for the root, in all their kinds, of which many are refused. */
 
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import type { Prng } from "../../../src/common/base/prng.ts";
-import { REMOVAL_STEPS } from "../../../src/directory/machine/root/servers.ts";
-import type { RootCommand } from "../../../src/directory/machine/root/commands.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import type { Prng } from "../../../../src/common/base/prng.ts";
+import { REMOVAL_STEPS } from "../../../../src/directory/machine/root/servers.ts";
+import type { RootCommand } from "../../../../src/directory/machine/root/commands.ts";
 import { CLUSTER, SETTINGS } from "./harness.ts";
 
 export function randomCommand(prng: Prng): RootCommand {

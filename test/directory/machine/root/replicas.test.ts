@@ -3,11 +3,11 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import type { UpdateKeyspace } from "../../../src/directory/machine/root/keyspace-commands.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { replicaCount } from "../../../src/directory/machine/root/state.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
+import type { UpdateKeyspace } from "../../../../src/directory/machine/root/keyspace-commands.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import { replicaCount } from "../../../../src/directory/machine/root/state.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness, SETTINGS } from "./harness.ts";
 

@@ -1,8 +1,8 @@
 /** The servers of the cluster in the root (laws 27, 30). */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import type { RootResult } from "../../../src/directory/machine/root/commands.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import type { RootResult } from "../../../../src/directory/machine/root/commands.ts";
 import { CLUSTER, RootHarness } from "./harness.ts";
 
 function setUp() {

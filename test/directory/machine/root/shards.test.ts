@@ -1,11 +1,11 @@
 // Shard splits and shard placement in the root. The harness checks MR12 to MR15 after every entry.
 import { expect, test } from "vitest";
-import type { GroupId, ReplicaId, Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import type { RootCommand } from "../../../src/directory/machine/root/commands.ts";
-import { checkRoot, checkRootDelta, pictureOfRoot } from "../../invariants/root.ts";
-import type { RootState } from "../../../src/directory/machine/root/state.ts";
-import { there } from "../../there.ts";
+import type { GroupId, ReplicaId, Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import type { RootCommand } from "../../../../src/directory/machine/root/commands.ts";
+import { checkRoot, checkRootDelta, pictureOfRoot } from "../../../sim/invariants/root.ts";
+import type { RootState } from "../../../../src/directory/machine/root/state.ts";
+import { there } from "../../../kit/there.ts";
 import { RootHarness } from "./harness.ts";
 
 const FIRST = 1 as GroupId;

@@ -8,12 +8,12 @@ import type {
   Revision,
   ServerId,
   Term,
-} from "../../../src/common/base/brands.ts";
-import { type Bytes, bytesToHex, concatBytes } from "../../../src/common/base/bytes.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import type { RootRequest } from "../../../src/directory/machine/root/commands.ts";
-import { checkRoot } from "../../invariants/root.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+} from "../../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex, concatBytes } from "../../../../src/common/base/bytes.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import type { RootRequest } from "../../../../src/directory/machine/root/commands.ts";
+import { checkRoot } from "../../../sim/invariants/root.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
 import {
   digestOf,
   drain,

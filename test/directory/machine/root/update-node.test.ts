@@ -3,14 +3,14 @@
  */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { bytesToHex } from "../../../src/common/base/bytes.ts";
-import { encode } from "../../../src/common/base/codec.ts";
-import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import { checkRoot } from "../../invariants/root.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import type { UpdateNode } from "../../../src/directory/machine/root/nodes.ts";
-import type { Label } from "../../../src/directory/machine/root/types.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToHex } from "../../../../src/common/base/bytes.ts";
+import { encode } from "../../../../src/common/base/codec.ts";
+import { ROOT } from "../../../../src/directory/machine/root/features.ts";
+import { checkRoot } from "../../../sim/invariants/root.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import type { UpdateNode } from "../../../../src/directory/machine/root/nodes.ts";
+import type { Label } from "../../../../src/directory/machine/root/types.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness } from "./harness.ts";
 

@@ -4,11 +4,11 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import type { RangeRecord } from "../../../../src/directory/machine/shard/types.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import {
   changesOf,

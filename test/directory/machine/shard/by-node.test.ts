@@ -1,7 +1,7 @@
 /** What concerns one node is found by its name: the same as a walk through all maps gives. */
 
 import { expect, test } from "vitest";
-import { rangesOfNode } from "../../../src/directory/machine/shard/ranges/ranges.ts";
+import { rangesOfNode } from "../../../../src/directory/machine/shard/ranges/ranges.ts";
 import { NODES } from "./random/random-commands.ts";
 import { RandomRun } from "./random/random-run.ts";
 

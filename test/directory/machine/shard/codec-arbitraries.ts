@@ -1,14 +1,20 @@
 /** Arbitrary commands and results of the shard, for the round trips of its codecs. */
 
 import * as fc from "fast-check";
-import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
-import { DATA_KINDS, LEASE_MODES } from "../../../src/directory/machine/common/keyspace-modes.ts";
-import type { RequestId } from "../../../src/directory/machine/common/requests/request-ids.ts";
-import { GRANT_OUTCOMES } from "../../../src/directory/machine/shard/grants/grants.ts";
-import { HOLD_CHANGES, type RangeRecord } from "../../../src/directory/machine/shard/types.ts";
-import { REFUSAL_REASONS, type ShardResult } from "../../../src/directory/machine/shard/answers.ts";
-import type { RenewalAnswer } from "../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import {
+  DATA_KINDS,
+  LEASE_MODES,
+} from "../../../../src/directory/machine/common/keyspace-modes.ts";
+import type { RequestId } from "../../../../src/directory/machine/common/requests/request-ids.ts";
+import { GRANT_OUTCOMES } from "../../../../src/directory/machine/shard/grants/grants.ts";
+import { HOLD_CHANGES, type RangeRecord } from "../../../../src/directory/machine/shard/types.ts";
+import {
+  REFUSAL_REASONS,
+  type ShardResult,
+} from "../../../../src/directory/machine/shard/answers.ts";
+import type { RenewalAnswer } from "../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
 import { anyKey, anyText, anyUint, branded, maybe } from "../codec-checks.ts";
 
 const owner = fc.record({ nodeId: anyText, incarnation: branded<Incarnation>() });

@@ -9,23 +9,29 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { DATA_KINDS, LEASE_MODES } from "../../../src/directory/machine/common/keyspace-modes.ts";
-import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { decode, encode } from "../../../src/common/base/codec.ts";
-import { GRANT_OUTCOMES } from "../../../src/directory/machine/shard/grants/grants.ts";
+import {
+  DATA_KINDS,
+  LEASE_MODES,
+} from "../../../../src/directory/machine/common/keyspace-modes.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { decode, encode } from "../../../../src/common/base/codec.ts";
+import { GRANT_OUTCOMES } from "../../../../src/directory/machine/shard/grants/grants.ts";
 import {
   HOLD_CHANGES,
   type Owner,
   type RangeRecord,
-} from "../../../src/directory/machine/shard/types.ts";
-import { RANGE_REFUSALS } from "../../../src/directory/machine/shard/grants/owner-reports.ts";
+} from "../../../../src/directory/machine/shard/types.ts";
+import { RANGE_REFUSALS } from "../../../../src/directory/machine/shard/grants/owner-reports.ts";
 import {
   REFUSAL_REASONS,
   type ShardAnswer,
   type ShardResult,
-} from "../../../src/directory/machine/shard/answers.ts";
-import type { ShardCommand, ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
+} from "../../../../src/directory/machine/shard/answers.ts";
+import type {
+  ShardCommand,
+  ShardRequest,
+} from "../../../../src/directory/machine/shard/commands.ts";
 import {
   branded,
   expectGolden,
@@ -35,7 +41,7 @@ import {
   maybe,
 } from "../codec-checks.ts";
 import { anyCommand, anyRequestId, anyResult } from "./codec-arbitraries.ts";
-import { SHARD } from "../../../src/directory/machine/shard/features.ts";
+import { SHARD } from "../../../../src/directory/machine/shard/features.ts";
 
 const NODE_A: Owner = { nodeId: "a", incarnation: 7 as Incarnation };
 const EXPECTED = {

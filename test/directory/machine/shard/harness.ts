@@ -10,34 +10,37 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../src/common/base/brands.ts";
-import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { Stamp } from "../../../src/directory/machine/common/stamp.ts";
-import type { EntryMeta } from "../../../src/directory/machine/group.ts";
+} from "../../../../src/common/base/brands.ts";
+import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Stamp } from "../../../../src/directory/machine/common/stamp.ts";
+import type { EntryMeta } from "../../../../src/directory/machine/group.ts";
 import type {
   ExceptedSpan,
   RenewalAnswer,
-} from "../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { ShardAnswer, ShardResult } from "../../../src/directory/machine/shard/answers.ts";
+} from "../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardAnswer, ShardResult } from "../../../../src/directory/machine/shard/answers.ts";
 import type {
   ExpectedRange,
   KeyspaceTerms,
   RangeRecord,
-} from "../../../src/directory/machine/shard/types.ts";
-import type { GrantItem } from "../../../src/directory/machine/shard/grants/grants.ts";
-import type { ShardCommand, ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
-import type { RecordChange, ShardEvent } from "../../../src/directory/machine/shard/events.ts";
+} from "../../../../src/directory/machine/shard/types.ts";
+import type { GrantItem } from "../../../../src/directory/machine/shard/grants/grants.ts";
+import type {
+  ShardCommand,
+  ShardRequest,
+} from "../../../../src/directory/machine/shard/commands.ts";
+import type { RecordChange, ShardEvent } from "../../../../src/directory/machine/shard/events.ts";
 import {
   checkShard,
   checkShardDelta,
   type EntryFacts,
   pictureOfShard,
-} from "../../invariants/shard.ts";
-import { deadlineMs } from "../../../src/directory/machine/shard/leases/leases.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { checkCopiesDelta } from "../../invariants/shard-moves.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { grantItem as grantItemOf } from "../../kit/values.ts";
+} from "../../../sim/invariants/shard.ts";
+import { deadlineMs } from "../../../../src/directory/machine/shard/leases/leases.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { checkCopiesDelta } from "../../../sim/invariants/shard-moves.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { grantItem as grantItemOf } from "../../../kit/values.ts";
 
 /** Of a plain release. */
 export const NOT_ASKED = 0 as Revision;

@@ -1,10 +1,10 @@
 // The checks of splits and of the history must notice the faults that they are about.
 import { expect, test } from "vitest";
-import type { GroupId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { Ledger } from "../../../src/directory/machine/shard/ledger/ledger.ts";
-import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
-import { there } from "../../there.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Ledger } from "../../../../src/directory/machine/shard/ledger/ledger.ts";
+import type { ShardState } from "../../../../src/directory/machine/shard/state.ts";
+import { there } from "../../../kit/there.ts";
 import { ShardHarness } from "./harness.ts";
 
 const SPAN = { keyspaceId: 1, startKey: utf8ToBytes("x"), endKey: undefined, group: 2 as GroupId };

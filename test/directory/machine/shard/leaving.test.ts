@@ -1,12 +1,12 @@
 // Closing a session early, and fencing the nodes that a shard does not need.
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../src/common/base/brands.ts";
-import { EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { gateOf } from "../../../src/directory/machine/shard/restore/gate.ts";
-import { wasLeftCleanly } from "../../../src/directory/machine/shard/sessions/closing.ts";
-import type { Owner } from "../../../src/directory/machine/shard/types.ts";
-import { there } from "../../there.ts";
+import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import { EMPTY_BYTES } from "../../../../src/common/base/bytes.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { gateOf } from "../../../../src/directory/machine/shard/restore/gate.ts";
+import { wasLeftCleanly } from "../../../../src/directory/machine/shard/sessions/closing.ts";
+import type { Owner } from "../../../../src/directory/machine/shard/types.ts";
+import { there } from "../../../kit/there.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { GROUP, NOT_ASKED, reasonOf, ShardHarness } from "./harness.ts";
 

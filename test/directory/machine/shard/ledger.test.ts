@@ -1,20 +1,23 @@
 // The ledger: answers against a record of every past state, who asked, mass changes and retention.
 import { expect, test } from "vitest";
-import type { LogIndex, LogTimeMs, Revision, Term } from "../../../src/common/base/brands.ts";
-import { type Bytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { spanContains } from "../../../src/common/base/span.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
-import { LEDGER_BYTES_MAX } from "../../../src/directory/machine/shard/ledger/ledger.ts";
+import type { LogIndex, LogTimeMs, Revision, Term } from "../../../../src/common/base/brands.ts";
+import { type Bytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { spanContains } from "../../../../src/common/base/span.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+import { LEDGER_BYTES_MAX } from "../../../../src/directory/machine/shard/ledger/ledger.ts";
 import {
   type Moment,
   MomentQuery,
   PageQuery,
   type Query,
-} from "../../../src/directory/machine/shard/ledger/queries.ts";
-import { type PastRange, recordsIn } from "../../../src/directory/machine/shard/ledger/records.ts";
-import { Rewind } from "../../../src/directory/machine/shard/ledger/rewind.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/directory/machine/shard/ledger/queries.ts";
+import {
+  type PastRange,
+  recordsIn,
+} from "../../../../src/directory/machine/shard/ledger/records.ts";
+import { Rewind } from "../../../../src/directory/machine/shard/ledger/rewind.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { there } from "../../../kit/there.ts";
 import { drain, restore, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, ShardHarness, shardWithOwner } from "./harness.ts";
 import { ownedRange } from "./moves/harness.ts";

@@ -1,17 +1,17 @@
 // Cluster version 2 in a shard: which node has a range's data, removed nodes, deleted keyspaces.
 import { expect, test } from "vitest";
-import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
+import { Observations } from "../../../../src/directory/balancer/observe/observations.ts";
 import { grantsOf } from "../../balancer/model.ts";
-import { clusterView } from "../../../src/directory/balancer/view/read-cluster.ts";
-import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import { clusterView } from "../../../../src/directory/balancer/view/read-cluster.ts";
+import type { Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { GROUP, reasonOf, ShardHarness } from "./harness.ts";
 import { NODES, randomCommand } from "./random/random-commands.ts";
-import { there } from "../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { keyspaceWith } from "../root/harness.ts";
 
 const SESSION_MS = 11_000;

@@ -1,8 +1,8 @@
 /** First boundaries, and maps that are staged part by part and switched in whole. */
 
 import { expect, test } from "vitest";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { STAGING_MS } from "../../../src/directory/machine/shard/keyspaces/imports.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { STAGING_MS } from "../../../../src/directory/machine/shard/keyspaces/imports.ts";
 import { onlyRange, reasonOf, ShardHarness, shardWithKeyspace } from "./harness.ts";
 
 function keysOf(shard: ShardHarness, keyspaceId: number): (string | undefined)[] {

@@ -2,25 +2,28 @@
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import type { Incarnation, LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
-import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ByteReader, byteString, encode } from "../../../src/common/base/codec.ts";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
-import { checkShard } from "../../invariants/shard.ts";
+import type { Incarnation, LogIndex, LogTimeMs, Term } from "../../../../src/common/base/brands.ts";
+import { bytesToHex, concatBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ByteReader, byteString, encode } from "../../../../src/common/base/codec.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+import { checkShard } from "../../../sim/invariants/shard.ts";
 import {
   pack,
   type RangeColumns,
   rangeColumnsCodec,
   unpack,
-} from "../../../src/directory/machine/shard/keyspaces/range-columns.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { StatusPool } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/directory/machine/shard/keyspaces/range-columns.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { StatusPool } from "../../../../src/directory/machine/shard/ranges/store/statuses.ts";
+import { there } from "../../../kit/there.ts";
 import { drain, expectTotalRestore, framesOf, restore, sealed, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random/random-run.ts";
-import { COPIES_VERSION, GROWTH_VERSION } from "../../../src/directory/machine/common/versions.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+} from "../../../../src/directory/machine/common/versions.ts";
 
 const [COLUMNS_TAG, STAGED_TAG] = [220, 221];
 

@@ -9,21 +9,21 @@ import {
   compareBytes,
   EMPTY_BYTES,
   utf8ToBytes,
-} from "../../../src/common/base/bytes.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { spansOverlap } from "../../../src/common/base/span.ts";
+} from "../../../../src/common/base/bytes.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { spansOverlap } from "../../../../src/common/base/span.ts";
 import {
   OrdinalRows,
   RangeIndex,
-} from "../../../src/directory/machine/shard/ranges/store/range-map.ts";
-import type { RangeList } from "../../../src/directory/machine/shard/ranges/store/range-list.ts";
-import { RangeSet } from "../../../src/directory/machine/shard/ranges/store/range-set.ts";
-import { FIRST_STATUS } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
-import { collectGarbage } from "../../collect-garbage.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/directory/machine/shard/ranges/store/range-map.ts";
+import type { RangeList } from "../../../../src/directory/machine/shard/ranges/store/range-list.ts";
+import { RangeSet } from "../../../../src/directory/machine/shard/ranges/store/range-set.ts";
+import { FIRST_STATUS } from "../../../../src/directory/machine/shard/ranges/store/statuses.ts";
+import { collectGarbage } from "../../../kit/collect-garbage.ts";
+import { there } from "../../../kit/there.ts";
 
-import type { Incarnation } from "../../../src/common/base/brands.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
 import { grantItem, ShardHarness } from "./harness.ts";
 
 interface Row {

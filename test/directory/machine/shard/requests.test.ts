@@ -9,14 +9,14 @@ import {
   type Revision,
   revisionOf,
   type Term,
-} from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { RequestId } from "../../../src/directory/machine/common/requests/request-ids.ts";
-import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
-import { MEMORY_BOUNDS } from "../../../src/directory/machine/common/requests/request-memory.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { firstRequestId } from "../../kit/values.ts";
+} from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { RequestId } from "../../../../src/directory/machine/common/requests/request-ids.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+import { MEMORY_BOUNDS } from "../../../../src/directory/machine/common/requests/request-memory.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { firstRequestId } from "../../../kit/values.ts";
 import {
   grantItem,
   NOT_ASKED,

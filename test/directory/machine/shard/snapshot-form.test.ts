@@ -8,14 +8,14 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../src/common/base/brands.ts";
-import { type Bytes, bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import type { EntryMeta } from "../../../src/directory/machine/group.ts";
-import type { GrantItem } from "../../../src/directory/machine/shard/grants/grants.ts";
-import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
-import { checkShard } from "../../invariants/shard.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+} from "../../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import type { EntryMeta } from "../../../../src/directory/machine/group.ts";
+import type { GrantItem } from "../../../../src/directory/machine/shard/grants/grants.ts";
+import type { ShardRequest } from "../../../../src/directory/machine/shard/commands.ts";
+import { checkShard } from "../../../sim/invariants/shard.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
 import {
   expectOrderedRecords,
   expectTotalRestore,
@@ -24,11 +24,11 @@ import {
   snapshotOf,
   type Subject,
 } from "../snapshots.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { grantItem } from "../../kit/values.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { grantItem } from "../../../kit/values.ts";
 import { GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random/random-run.ts";
-import type { RangeSlot } from "../../../src/directory/machine/shard/types.ts";
+import type { RangeSlot } from "../../../../src/directory/machine/shard/types.ts";
 
 const ids = (
   nodeId: string,

@@ -1,14 +1,14 @@
 /** A shard's snapshots: fixed while entries go on, and the same machine when they are restored. */
 
 import { expect, test } from "vitest";
-import { defined } from "../../../src/common/base/assert.ts";
-import type { LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
-import { type Bytes, bytesToHex, concatBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import { checkShard } from "../../invariants/shard.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import { defined } from "../../../../src/common/base/assert.ts";
+import type { LogIndex, LogTimeMs, Term } from "../../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex, concatBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { checkShard } from "../../../sim/invariants/shard.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
 import { digestOf, drain, restore, snapshotOf } from "../snapshots.ts";
-import { firstRequestId } from "../../kit/values.ts";
+import { firstRequestId } from "../../../kit/values.ts";
 import { grantItem, GROUP, listed, shardWithKeyspace } from "./harness.ts";
 import { type RandomEntry, RandomRun } from "./random/random-run.ts";
 

@@ -1,18 +1,21 @@
 /** A shard split in the machines: random histories, compared with a shard that is not split. */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { ShardCommand, ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
-import { overlapMs } from "../../../src/directory/machine/shard/grants/overlaps.ts";
-import { untrustedNodeId } from "../../../src/directory/machine/shard/grants/untrusted-marks.ts";
-import { checkShard } from "../../invariants/shard.ts";
-import { remainingMs } from "../../../src/directory/machine/shard/leases/leases.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { freezeSpan } from "../../../src/directory/machine/shard/split/frozen-span.ts";
-import { SpanCopy } from "../../../src/directory/server/features/splits/copy.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { there } from "../../there.ts";
+import type { GroupId, Revision } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type {
+  ShardCommand,
+  ShardRequest,
+} from "../../../../src/directory/machine/shard/commands.ts";
+import { overlapMs } from "../../../../src/directory/machine/shard/grants/overlaps.ts";
+import { untrustedNodeId } from "../../../../src/directory/machine/shard/grants/untrusted-marks.ts";
+import { checkShard } from "../../../sim/invariants/shard.ts";
+import { remainingMs } from "../../../../src/directory/machine/shard/leases/leases.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { freezeSpan } from "../../../../src/directory/machine/shard/split/frozen-span.ts";
+import { SpanCopy } from "../../../../src/directory/server/features/splits/copy.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { there } from "../../../kit/there.ts";
 import { ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random/random-run.ts";
 

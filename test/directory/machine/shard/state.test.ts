@@ -1,9 +1,9 @@
 /** What an entry emits, while it is applied. */
 
 import { expect, test } from "vitest";
-import type { LogTimeMs, Revision } from "../../../src/common/base/brands.ts";
-import type { RecordChange } from "../../../src/directory/machine/shard/events.ts";
-import { EntryScope } from "../../../src/directory/machine/shard/state.ts";
+import type { LogTimeMs, Revision } from "../../../../src/common/base/brands.ts";
+import type { RecordChange } from "../../../../src/directory/machine/shard/events.ts";
+import { EntryScope } from "../../../../src/directory/machine/shard/state.ts";
 
 const CHANGE: RecordChange = { before: undefined, after: undefined };
 

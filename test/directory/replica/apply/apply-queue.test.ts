@@ -1,9 +1,9 @@
 /** Committed entries come out as they went in, and the host applies them in slices. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
-import type { Entry } from "../../../src/directory/raft/types.ts";
-import { ApplyQueue } from "../../../src/directory/replica/apply/applier.ts";
+import type { LogIndex, Term } from "../../../../src/common/base/brands.ts";
+import type { Entry } from "../../../../src/directory/raft/types.ts";
+import { ApplyQueue } from "../../../../src/directory/replica/apply/applier.ts";
 import { addBytes, entry, LoneReplica, PEER, watchOutcome } from "../lone-replica.ts";
 
 test("entries come out once each, in order, however they were put in", () => {

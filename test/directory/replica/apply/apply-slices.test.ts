@@ -1,10 +1,13 @@
 /** The groups of a server share its thread, however much each has to apply. */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../../src/common/base/brands.ts";
-import { Applier } from "../../../src/directory/replica/apply/applier.ts";
-import { APPLY_SLICE_MS, ApplySlices } from "../../../src/directory/replica/apply/apply-slices.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { Applier } from "../../../../src/directory/replica/apply/applier.ts";
+import {
+  APPLY_SLICE_MS,
+  ApplySlices,
+} from "../../../../src/directory/replica/apply/apply-slices.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { CountingMachine } from "../counting-machine.ts";
 import { addBytes, entry } from "../lone-replica.ts";
 

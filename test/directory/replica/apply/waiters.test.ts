@@ -1,10 +1,10 @@
 /** Who waits for an index is answered exactly once, and only with what is certain. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, MonotonicMs } from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { ReadBatches } from "../../../src/directory/replica/requests/reads.ts";
-import { AppliedWaiters } from "../../../src/directory/replica/apply/applier.ts";
+import type { LogIndex, MonotonicMs } from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { ReadBatches } from "../../../../src/directory/replica/requests/reads.ts";
+import { AppliedWaiters } from "../../../../src/directory/replica/apply/applier.ts";
 
 function index(value: number): LogIndex {
   return value as LogIndex;

@@ -1,12 +1,12 @@
 /** When checkpoints are taken, and what becomes of those that fail or are overtaken. */
 
 import { expect, test } from "vitest";
-import { LOG_START, type LogPosition } from "../../../src/directory/raft/types.ts";
-import { Checkpointer } from "../../../src/directory/replica/snapshots/checkpointer.ts";
-import { SnapshotKeeper } from "../../../src/directory/replica/snapshots/snapshot-keeper.ts";
-import { Turns } from "../../../src/directory/replica/snapshots/turns.ts";
-import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { LOG_START, type LogPosition } from "../../../../src/directory/raft/types.ts";
+import { Checkpointer } from "../../../../src/directory/replica/snapshots/checkpointer.ts";
+import { SnapshotKeeper } from "../../../../src/directory/replica/snapshots/snapshot-keeper.ts";
+import { Turns } from "../../../../src/directory/replica/snapshots/turns.ts";
+import { MemorySnapshotStore } from "../../../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { add, CountingMachine } from "../counting-machine.ts";
 import { Gate } from "../gate.ts";
 import { GROUP } from "../lone-replica.ts";

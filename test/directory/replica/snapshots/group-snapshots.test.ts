@@ -1,18 +1,18 @@
 /** What one replica does with its snapshots, told by the outputs of its core. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
-import type { SnapshotTakenInput } from "../../../src/directory/raft/input.ts";
-import { LOG_START } from "../../../src/directory/raft/types.ts";
-import { GroupSnapshots } from "../../../src/directory/replica/snapshots/group-snapshots.ts";
-import { serverOf } from "../../../src/directory/replica/host.ts";
-import { Turns } from "../../../src/directory/replica/snapshots/turns.ts";
-import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { LogIndex, Term } from "../../../../src/common/base/brands.ts";
+import type { SnapshotTakenInput } from "../../../../src/directory/raft/input.ts";
+import { LOG_START } from "../../../../src/directory/raft/types.ts";
+import { GroupSnapshots } from "../../../../src/directory/replica/snapshots/group-snapshots.ts";
+import { serverOf } from "../../../../src/directory/replica/host.ts";
+import { Turns } from "../../../../src/directory/replica/snapshots/turns.ts";
+import { MemorySnapshotStore } from "../../../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { add, CountingMachine } from "../counting-machine.ts";
 import { GROUP } from "../lone-replica.ts";
 import { NOTHING, persistOf } from "../../raft/outputs.ts";
-import { QUIET } from "../../kit/values.ts";
+import { QUIET } from "../../../kit/values.ts";
 import { at } from "./snapshot-support.ts";
 
 test("a checkpoint that the core has no use for is removed when the next one is durable", async () => {

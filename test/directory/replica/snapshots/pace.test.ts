@@ -1,8 +1,8 @@
 /** Slices and rests of long work. */
 
 import { expect, test } from "vitest";
-import { Pace } from "../../../src/directory/replica/snapshots/pace.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { Pace } from "../../../../src/directory/replica/snapshots/pace.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { watchOutcome } from "../lone-replica.ts";
 
 function paceOf(clock: VirtualClock, restShare: number): { pace: Pace; abort: AbortController } {

@@ -1,11 +1,11 @@
 /** One replica with snapshots: what it takes, what it starts from, and what it installs. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
-import { entryBytes, type Entry } from "../../../src/directory/raft/types.ts";
+import type { LogIndex, Term } from "../../../../src/common/base/brands.ts";
+import { entryBytes, type Entry } from "../../../../src/directory/raft/types.ts";
 import type { CountingMachine } from "../counting-machine.ts";
 import { Gate } from "../gate.ts";
-import { collectGarbage } from "../../collect-garbage.ts";
+import { collectGarbage } from "../../../kit/collect-garbage.ts";
 import {
   addBytes,
   entry,
@@ -16,7 +16,7 @@ import {
   PEER,
   watchOutcome,
 } from "../lone-replica.ts";
-import { appendOf } from "../../kit/values.ts";
+import { appendOf } from "../../../kit/values.ts";
 import { at, machineAt, publish, replicaId } from "./snapshot-support.ts";
 
 /** Entries first..last of a term, each adding its index. */

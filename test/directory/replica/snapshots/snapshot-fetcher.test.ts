@@ -1,16 +1,16 @@
 /** What is fetched, when it is given up, and that nobody waits for ever. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, ServerId } from "../../../src/common/base/brands.ts";
-import { LOG_START, type LogPosition } from "../../../src/directory/raft/types.ts";
-import type { SnapshotSource } from "../../../src/directory/replica/ports.ts";
-import { SnapshotFetcher } from "../../../src/directory/replica/snapshots/snapshot-fetcher.ts";
-import { SnapshotKeeper } from "../../../src/directory/replica/snapshots/snapshot-keeper.ts";
+import type { LogIndex, ServerId } from "../../../../src/common/base/brands.ts";
+import { LOG_START, type LogPosition } from "../../../../src/directory/raft/types.ts";
+import type { SnapshotSource } from "../../../../src/directory/replica/ports.ts";
+import { SnapshotFetcher } from "../../../../src/directory/replica/snapshots/snapshot-fetcher.ts";
+import { SnapshotKeeper } from "../../../../src/directory/replica/snapshots/snapshot-keeper.ts";
 import {
   MemorySnapshotNetwork,
   MemorySnapshotStore,
-} from "../../../src/testing/memory/memory-snapshots.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+} from "../../../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { CountingMachine } from "../counting-machine.ts";
 import { Gate } from "../gate.ts";
 import { GROUP } from "../lone-replica.ts";

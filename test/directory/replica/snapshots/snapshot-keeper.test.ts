@@ -1,10 +1,10 @@
 /** Which files are removed, and which are not yet. */
 
 import { expect, test } from "vitest";
-import { LOG_START, type LogPosition } from "../../../src/directory/raft/types.ts";
-import { SnapshotKeeper } from "../../../src/directory/replica/snapshots/snapshot-keeper.ts";
-import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { LOG_START, type LogPosition } from "../../../../src/directory/raft/types.ts";
+import { SnapshotKeeper } from "../../../../src/directory/replica/snapshots/snapshot-keeper.ts";
+import { MemorySnapshotStore } from "../../../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { Gate } from "../gate.ts";
 import { GROUP, watchOutcome } from "../lone-replica.ts";
 import { at, failing, machineAt, publish, RecordingLogger } from "./snapshot-support.ts";

@@ -6,15 +6,15 @@ import type {
   LogTimeMs,
   ReplicaId,
   Term,
-} from "../../../src/common/base/brands.ts";
-import { configurationOf } from "../../../src/directory/raft/configuration.ts";
-import type { SnapshotPoint } from "../../../src/directory/raft/types.ts";
-import type { Logger } from "../../../src/directory/replica/ports.ts";
+} from "../../../../src/common/base/brands.ts";
+import { configurationOf } from "../../../../src/directory/raft/configuration.ts";
+import type { SnapshotPoint } from "../../../../src/directory/raft/types.ts";
+import type { Logger } from "../../../../src/directory/replica/ports.ts";
 import type {
   BeforeOperation,
   MemorySnapshotStore,
   SnapshotOperation,
-} from "../../../src/testing/memory/memory-snapshots.ts";
+} from "../../../../src/testing/memory/memory-snapshots.ts";
 import { add, CountingMachine } from "../counting-machine.ts";
 
 export function at(index: number, term = 1): SnapshotPoint {

@@ -1,7 +1,7 @@
 /** One at a time, in order. */
 
 import { expect, test } from "vitest";
-import { Turns } from "../../../src/directory/replica/snapshots/turns.ts";
+import { Turns } from "../../../../src/directory/replica/snapshots/turns.ts";
 
 const NEVER = new AbortController().signal;
 

@@ -1,14 +1,14 @@
 // The audit line of a change: its released form, and that it is built only to be logged.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ok } from "../../../src/common/base/result.ts";
-import type { CallContext } from "../../../src/common/wire/api-services.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import type { CallContext } from "../../../../src/common/wire/api-services.ts";
 import {
   createServerLog,
   type ServerLogOptions,
-} from "../../../src/directory/server/process/logging.ts";
-import { guardedServices } from "../../../src/directory/server/transport/auth/guarded-services.ts";
-import type { Security } from "../../../src/directory/server/transport/auth/security.ts";
-import { calledServices } from "../../kit/faults/called-services.ts";
+} from "../../../../src/directory/server/process/logging.ts";
+import { guardedServices } from "../../../../src/directory/server/transport/auth/guarded-services.ts";
+import type { Security } from "../../../../src/directory/server/transport/auth/security.ts";
+import { calledServices } from "../../../kit/faults/called-services.ts";
 
 const CALLER = { identity: { role: "admin", name: "ann" }, remote: "127.0.0.1:5000" };
 const CONTEXT = { caller: CALLER, timeoutMs: 1_000 } as CallContext;

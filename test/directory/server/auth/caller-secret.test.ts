@@ -1,17 +1,17 @@
 // The secret that the servers give to their callers, and the copies that processes keep of it.
 import { expect, test } from "vitest";
-import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
-import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { REVISION_INDEX_LIMIT } from "../../../../src/common/base/brands.ts";
+import type { ApiServices } from "../../../../src/common/wire/api-services.ts";
 import {
   getCallerSecret,
   secretOfKeyspace,
-} from "../../../src/common/wire/rpcs/cluster/caller-secret.ts";
-import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
-import { CallerProofs, OWN_REQUEST } from "../../../src/library/request/caller-proof.ts";
-import { Rig, valueOf } from "../../heartbeat/rig.ts";
-import { clientOf, routerOver } from "../../kit/virtual/clients.ts";
-import { WAIT } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/common/wire/rpcs/cluster/caller-secret.ts";
+import { apiRoutes } from "../../../../src/directory/server/transport/http/routes.ts";
+import { CallerProofs, OWN_REQUEST } from "../../../../src/library/request/caller-proof.ts";
+import { Rig, valueOf } from "../heartbeat/rig.ts";
+import { clientOf, routerOver } from "../../../kit/virtual/clients.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 
 const CLAIM = { keyspace: "demo", key: Buffer.from("k"), epoch: 5, operationId: "op" };
 

@@ -6,36 +6,36 @@ import { connect, type IncomingHttpHeaders } from "node:http2";
 import { status } from "@grpc/grpc-js";
 import * as fc from "fast-check";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { ROUTE_ROLES, serveSurface } from "../../../src/directory/admin/server.ts";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
-import { httpGuard } from "../../../src/directory/server/transport/auth/http-guard.ts";
+import { ROUTE_ROLES, serveSurface } from "../../../../src/directory/admin/server.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import { grpcChannel } from "../../../../src/library/client/grpc/grpc-channel.ts";
+import { httpGuard } from "../../../../src/directory/server/transport/auth/http-guard.ts";
 import {
   declaredRules,
   rulesByPath,
-} from "../../../src/directory/server/transport/auth/rpc-roles.ts";
-import { Security } from "../../../src/directory/server/transport/auth/security.ts";
-import { startGrpcServer } from "../../../src/directory/server/transport/grpc/grpc-server.ts";
-import { jsonApi } from "../../../src/directory/server/transport/http/json-api.ts";
-import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
-import { HealthService } from "../../../src/directory/server/features/cluster/health.ts";
-import { Drain } from "../../../src/directory/server/features/watch/news.ts";
-import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
-import type { Refusal } from "../../../src/common/wire/api.ts";
+} from "../../../../src/directory/server/transport/auth/rpc-roles.ts";
+import { Security } from "../../../../src/directory/server/transport/auth/security.ts";
+import { startGrpcServer } from "../../../../src/directory/server/transport/grpc/grpc-server.ts";
+import { jsonApi } from "../../../../src/directory/server/transport/http/json-api.ts";
+import { apiRoutes } from "../../../../src/directory/server/transport/http/routes.ts";
+import { HealthService } from "../../../../src/directory/server/features/cluster/health.ts";
+import { Drain } from "../../../../src/directory/server/features/watch/news.ts";
+import type { TlsOptions } from "../../../../src/common/tls/tls-files.ts";
+import type { Refusal } from "../../../../src/common/wire/api.ts";
 import {
   type AnyStream,
   type ApiServices,
   methodOf,
-} from "../../../src/common/wire/api-services.ts";
-import { byMethod, methodRows, type NamedRow } from "../../../src/common/wire/methods.ts";
-import { refusal } from "../../../src/common/wire/refusal.ts";
-import { HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
-import { beatOf } from "../../heartbeat/rig.ts";
-import { recordingLogger } from "../../integration/net/support.ts";
-import { httpsGet } from "../../kit/processes/https.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
-import { samplesOf } from "../../wire/arbitraries/arbitraries.ts";
+} from "../../../../src/common/wire/api-services.ts";
+import { byMethod, methodRows, type NamedRow } from "../../../../src/common/wire/methods.ts";
+import { refusal } from "../../../../src/common/wire/refusal.ts";
+import { HEARTBEAT } from "../../../../src/common/wire/streams/heartbeat.ts";
+import { beatOf } from "../heartbeat/rig.ts";
+import { recordingLogger } from "../../../integration/net/support.ts";
+import { httpsGet } from "../../../kit/processes/https.ts";
+import { there } from "../../../kit/there.ts";
+import { Pki } from "../../../common/tls/pki.ts";
+import { samplesOf } from "../../../common/wire/arbitraries/arbitraries.ts";
 
 const SERVED = failed(refusal("ALREADY_EXISTS", "served"));
 const [pki, foreign] = [await Pki.create(), await Pki.create()];

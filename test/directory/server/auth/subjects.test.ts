@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import * as jose from "jose";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { decode, encode } from "../../../src/common/base/codec.ts";
-import { loadSecurity } from "../../../src/directory/server/config/load.ts";
-import { WITH_CALLER } from "../../../src/directory/server/peers/methods.ts";
-import { TokenVerifier } from "../../../src/directory/server/transport/auth/tokens.ts";
-import type { Credential } from "../../../src/common/tls/presented.ts";
-import { Revocations } from "../../../src/common/tls/revocations.ts";
-import { there } from "../../there.ts";
+import { decode, encode } from "../../../../src/common/base/codec.ts";
+import { loadSecurity } from "../../../../src/directory/server/config/load.ts";
+import { WITH_CALLER } from "../../../../src/directory/server/peers/methods.ts";
+import { TokenVerifier } from "../../../../src/directory/server/transport/auth/tokens.ts";
+import type { Credential } from "../../../../src/common/tls/presented.ts";
+import { Revocations } from "../../../../src/common/tls/revocations.ts";
+import { there } from "../../../kit/there.ts";
 import { podClaims } from "./pod-claims.ts";
 
 function load(subjects: unknown, keySet = "keys"): ReturnType<typeof loadSecurity> {
@@ -17,7 +17,7 @@ function load(subjects: unknown, keySet = "keys"): ReturnType<typeof loadSecurit
   return loadSecurity({ env, flags: { "tls-ca": "a", "tls-cert": "c", "tls-key": "k" } });
 }
 
-const page = readFileSync(new URL("../../../docs/operate/secure.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/operate/secure.md", import.meta.url), "utf8");
 const example = parse(there(/```yaml\nauth:\n([^`]*)/.exec(page)?.[1])) as { subjects: unknown };
 const loaded = load(example.subjects);
 const { auth } = there(loaded.ok ? loaded.value : undefined);

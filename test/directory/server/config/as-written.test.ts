@@ -5,13 +5,13 @@ import { expect, test } from "vitest";
 import {
   CONFIG_BYTES_MAX,
   readConfigFile,
-} from "../../../src/directory/server/config/config-file.ts";
+} from "../../../../src/directory/server/config/config-file.ts";
 import {
   type ConfigSources,
   loadConfig,
   loadLimits,
-} from "../../../src/directory/server/config/load.ts";
-import { testFolder } from "../../kit/folders.ts";
+} from "../../../../src/directory/server/config/load.ts";
+import { testFolder } from "../../../kit/folders.ts";
 
 const LISTEN = 'listen: {grpc: "127.0.0.1:1", peer: "127.0.0.1:2", http: "127.0.0.1:3"}\n';
 const SERVER = "server: {id: 1, dataDir: /data}\n";

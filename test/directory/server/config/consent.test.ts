@@ -3,12 +3,12 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { checkServerConsent } from "../../../src/cli/flags/consent.ts";
-import { failureLine, failureOf } from "../../../src/cli/messages/failure.ts";
-import { loopbackBinding, type Resolve } from "../../../src/common/tls/loopback.ts";
-import { loadConfig, loadInsecure } from "../../../src/directory/server/config/load.ts";
-import { run } from "../../cli/run-cli.ts";
-import { COMMANDS } from "../../kit/command-table.ts";
+import { checkServerConsent } from "../../../../src/cli/flags/consent.ts";
+import { failureLine, failureOf } from "../../../../src/cli/messages/failure.ts";
+import { loopbackBinding, type Resolve } from "../../../../src/common/tls/loopback.ts";
+import { loadConfig, loadInsecure } from "../../../../src/directory/server/config/load.ts";
+import { run } from "../../../cli/run-cli.ts";
+import { COMMANDS } from "../../../kit/command-table.ts";
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   own: ["127.0.1.1"],

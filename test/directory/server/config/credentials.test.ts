@@ -1,9 +1,9 @@
 // One file in place of three, and which source wins, for servers, commands and the library.
 import { expect, test } from "vitest";
-import type { CliContext } from "../../../src/cli/context.ts";
-import { tlsOptionsOf } from "../../../src/cli/flags/credentials.ts";
-import { loadConfig } from "../../../src/directory/server/config/load.ts";
-import { connect } from "../../../src/index.ts";
+import type { CliContext } from "../../../../src/cli/context.ts";
+import { tlsOptionsOf } from "../../../../src/cli/flags/credentials.ts";
+import { loadConfig } from "../../../../src/directory/server/config/load.ts";
+import { connect } from "../../../../src/index.ts";
 
 const SERVER = "server: {id: 1, dataDir: d}\nlisten: {grpc: 'h:1', peer: 'h:2', http: 'h:3'}\n";
 const [WHOLE, CA] = [{ CADASTRE_CREDENTIALS: "/env" }, { CADASTRE_TLS_CA: "/ca" }];

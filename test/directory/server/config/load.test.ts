@@ -1,7 +1,7 @@
 // The configuration from its sources: who wins, what is refused and in which words.
 import { expect, test } from "vitest";
-import { loadConfig, type ConfigSources } from "../../../src/directory/server/config/load.ts";
-import type { ServerConfig } from "../../../src/directory/server/config/schema.ts";
+import { loadConfig, type ConfigSources } from "../../../../src/directory/server/config/load.ts";
+import type { ServerConfig } from "../../../../src/directory/server/config/schema.ts";
 
 const THREE = `
 server: {id: 1, dataDir: /data}

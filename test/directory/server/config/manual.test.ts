@@ -1,13 +1,13 @@
 // docs/reference/configuration.md and docs/reference/limits.md against the code.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { loadConfig } from "../../../src/directory/server/config/load.ts";
-import { SETTINGS } from "../../../src/directory/server/config/settings.ts";
-import { DEFAULT_LIMITS } from "../../../src/directory/server/transport/grpc/admission.ts";
-import { DEFAULT_CONNECTION_LIMITS } from "../../../src/directory/server/transport/grpc/client-connections.ts";
+import { loadConfig } from "../../../../src/directory/server/config/load.ts";
+import { SETTINGS } from "../../../../src/directory/server/config/settings.ts";
+import { DEFAULT_LIMITS } from "../../../../src/directory/server/transport/grpc/admission.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../../../src/directory/server/transport/grpc/client-connections.ts";
 
 const read = (page: string): string =>
-  readFileSync(new URL(`../../../docs/reference/${page}`, import.meta.url), "utf8");
+  readFileSync(new URL(`../../../../docs/reference/${page}`, import.meta.url), "utf8");
 
 test("the manual names every setting, and its example loads", () => {
   const page = read("configuration.md");

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { CliContext } from "../../../src/cli/context.ts";
-import { checkOwnName, loadServeConfig } from "../../../src/cli/verbs/serve.ts";
-import { markerOf } from "../../../src/directory/storage/data-dir.ts";
+import type { CliContext } from "../../../../src/cli/context.ts";
+import { checkOwnName, loadServeConfig } from "../../../../src/cli/verbs/serve.ts";
+import { markerOf } from "../../../../src/directory/storage/data-dir.ts";
 
 const SERVERS = [1, 2, 3].map((id) => ({
   id,

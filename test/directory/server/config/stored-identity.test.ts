@@ -2,12 +2,15 @@
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { StorageError } from "../../../src/common/disk/errors.ts";
-import { loadConfig } from "../../../src/directory/server/config/load.ts";
-import { openDataStore, withStoredId } from "../../../src/directory/server/process/data-store.ts";
-import { hardStateOf, stepOf } from "../../conformance/log-steps.ts";
-import { recordingLogger } from "../../integration/net/support.ts";
-import { testFolder } from "../../kit/folders.ts";
+import { StorageError } from "../../../../src/common/disk/errors.ts";
+import { loadConfig } from "../../../../src/directory/server/config/load.ts";
+import {
+  openDataStore,
+  withStoredId,
+} from "../../../../src/directory/server/process/data-store.ts";
+import { hardStateOf, stepOf } from "../../../kit/conformance/log-steps.ts";
+import { recordingLogger } from "../../../integration/net/support.ts";
+import { testFolder } from "../../../kit/folders.ts";
 import { submitAndWait } from "../../storage/level-harness.ts";
 
 const ID = "f".repeat(32);

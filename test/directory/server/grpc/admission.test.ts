@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/common/base/assert.ts";
-import { METHODS } from "../../../src/common/wire/methods.ts";
+import { InvariantError } from "../../../../src/common/base/assert.ts";
+import { METHODS } from "../../../../src/common/wire/methods.ts";
 import {
   Admission,
   CROWDED_CALLS,
   DEFAULT_LIMITS,
-} from "../../../src/directory/server/transport/grpc/admission.ts";
-import { serveCall } from "../../../src/directory/server/transport/grpc/serve-call.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+} from "../../../../src/directory/server/transport/grpc/admission.ts";
+import { serveCall } from "../../../../src/directory/server/transport/grpc/serve-call.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 
 const LIMITS = {
   inFlightMax: 5,

@@ -3,7 +3,7 @@ import {
   Flow,
   review,
   REVIEW_MS,
-} from "../../../src/directory/server/transport/grpc/backpressure.ts";
+} from "../../../../src/directory/server/transport/grpc/backpressure.ts";
 
 test.each([
   { connections: 3, calls: 30, refused: 0 },

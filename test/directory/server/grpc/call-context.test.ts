@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { timeLeftMs } from "../../../src/directory/server/transport/grpc/call-context.ts";
-import { CallScope } from "../../../src/common/wire/call-scope.ts";
+import { timeLeftMs } from "../../../../src/directory/server/transport/grpc/call-context.ts";
+import { CallScope } from "../../../../src/common/wire/call-scope.ts";
 
 test.each([
   ["no deadline gets the default", Infinity, 5_000],

@@ -1,23 +1,23 @@
 // Turns of the event loop are played by hand, on a virtual clock.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ok } from "../../../src/common/base/result.ts";
-import { CallScope } from "../../../src/common/wire/call-scope.ts";
-import { METHODS } from "../../../src/common/wire/methods.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { CallScope } from "../../../../src/common/wire/call-scope.ts";
+import { METHODS } from "../../../../src/common/wire/methods.ts";
 import {
   Admission,
   CROWDED_CALLS,
   DEFAULT_LIMITS,
-} from "../../../src/directory/server/transport/grpc/admission.ts";
+} from "../../../../src/directory/server/transport/grpc/admission.ts";
 import {
   CallSlices,
   SLICE_MS,
   SLICE_MS_MAX,
-} from "../../../src/directory/server/transport/grpc/call-slices.ts";
+} from "../../../../src/directory/server/transport/grpc/call-slices.ts";
 import {
   serveCall,
   type UnaryMethod,
-} from "../../../src/directory/server/transport/grpc/serve-call.ts";
-import { systemClock } from "../../../src/directory/server/transport/system.ts";
+} from "../../../../src/directory/server/transport/grpc/serve-call.ts";
+import { systemClock } from "../../../../src/directory/server/transport/system.ts";
 
 function loop() {
   const clock = { ms: 0 };

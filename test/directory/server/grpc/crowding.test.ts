@@ -1,6 +1,6 @@
 // When a server asks its clients for patience (decision 0092).
 import { expect, test } from "vitest";
-import { Crowding } from "../../../src/directory/server/transport/grpc/crowding.ts";
+import { Crowding } from "../../../../src/directory/server/transport/grpc/crowding.ts";
 
 test.each([
   { connections: 166, active: 1_000, patienceMs: undefined },

@@ -1,14 +1,14 @@
 /** Heartbeat nodes that copy their own data, on a virtual cluster. */
 
 import { expect } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { CreateKeyspaceRequest, StartMoveRequest } from "../../src/common/wire/api.ts";
-import { CopyingNode, type CopyingPorts, type CopyMessage } from "../kit/copying/node.ts";
-import { CopyingStore } from "../kit/copying/store.ts";
-import { freshId } from "../kit/virtual/calls.ts";
-import { type VirtualClusterOptions, WAIT } from "../kit/virtual/cluster.ts";
-import { pass } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { CreateKeyspaceRequest, StartMoveRequest } from "../../../../src/common/wire/api.ts";
+import { CopyingNode, type CopyingPorts, type CopyMessage } from "../../../kit/copying/node.ts";
+import { CopyingStore } from "../../../kit/copying/store.ts";
+import { freshId } from "../../../kit/virtual/calls.ts";
+import { type VirtualClusterOptions, WAIT } from "../../../kit/virtual/cluster.ts";
+import { pass } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { type NodeOptions, Rig } from "./rig.ts";
 
 /** Five in each of the four ranges. */

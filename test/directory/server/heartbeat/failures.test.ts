@@ -1,19 +1,22 @@
 // When a node changes servers and when it stays, on virtual time.
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { TRIAL_ID_PREFIX } from "../../src/common/base/trial-cluster.ts";
-import { BELL } from "../../src/common/wire/streams/heartbeat.ts";
-import { JoinQueue } from "../../src/directory/server/features/heartbeat/membership.ts";
-import { UNLEASED_STUCK_MS } from "../../src/directory/server/features/heartbeat/shard-schedule.ts";
-import { decodeToken, encodeToken } from "../../src/directory/server/features/heartbeat/token.ts";
-import { createServerCore } from "../../src/directory/server/process/server-core.ts";
-import type { LineEvents } from "../kit/heartbeat-node.ts";
-import { freshId } from "../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { TRIAL_ID_PREFIX } from "../../../../src/common/base/trial-cluster.ts";
+import { BELL } from "../../../../src/common/wire/streams/heartbeat.ts";
+import { JoinQueue } from "../../../../src/directory/server/features/heartbeat/membership.ts";
+import { UNLEASED_STUCK_MS } from "../../../../src/directory/server/features/heartbeat/shard-schedule.ts";
+import {
+  decodeToken,
+  encodeToken,
+} from "../../../../src/directory/server/features/heartbeat/token.ts";
+import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
+import type { LineEvents } from "../../../kit/heartbeat-node.ts";
+import { freshId } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { beatOf, LEASE_MS, Rig, startsOf } from "./rig.ts";
 
 test("a dead shard sends a node to other servers only while it has leases there", async () => {

@@ -2,13 +2,13 @@
 
 import { status } from "@grpc/grpc-js";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { HEARTBEAT, type OpenHeartbeat } from "../../src/common/wire/streams/heartbeat.ts";
-import { HealthService } from "../../src/directory/server/features/cluster/health.ts";
-import { Drain } from "../../src/directory/server/features/watch/news.ts";
-import { CallSlices } from "../../src/directory/server/transport/grpc/call-slices.ts";
-import { startGrpcServer } from "../../src/directory/server/transport/grpc/grpc-server.ts";
-import { openRawStream } from "../bench/load/raw-stream.ts";
-import { latch } from "../kit/virtual/time.ts";
+import { HEARTBEAT, type OpenHeartbeat } from "../../../../src/common/wire/streams/heartbeat.ts";
+import { HealthService } from "../../../../src/directory/server/features/cluster/health.ts";
+import { Drain } from "../../../../src/directory/server/features/watch/news.ts";
+import { CallSlices } from "../../../../src/directory/server/transport/grpc/call-slices.ts";
+import { startGrpcServer } from "../../../../src/directory/server/transport/grpc/grpc-server.ts";
+import { openRawStream } from "../../../bench/load/raw-stream.ts";
+import { latch } from "../../../kit/virtual/time.ts";
 import { beatOf, Rig } from "./rig.ts";
 
 async function statusAfter(beatCount: number, heartbeat?: OpenHeartbeat): Promise<number> {

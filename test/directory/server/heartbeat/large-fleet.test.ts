@@ -1,11 +1,11 @@
 // A fleet for which the planner takes its longest rests, on virtual time.
 
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Blame } from "../../src/directory/balancer/observe/blame/blame.ts";
-import { freshId } from "../kit/virtual/calls.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Blame } from "../../../../src/directory/balancer/observe/blame/blame.ts";
+import { freshId } from "../../../kit/virtual/calls.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { Rig } from "./rig.ts";
 
 const NODES = 2_300;

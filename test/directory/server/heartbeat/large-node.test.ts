@@ -1,10 +1,10 @@
 // One Heartbeat node with 100,000 ranges, whose changes and listings need many answers.
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { ANSWER_BYTES_MAX } from "../../src/common/wire/limits.ts";
-import { freshId } from "../kit/virtual/calls.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ANSWER_BYTES_MAX } from "../../../../src/common/wire/limits.ts";
+import { freshId } from "../../../kit/virtual/calls.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
 import { LEASE_MS, Rig } from "./rig.ts";
 
 const COUNT = 100_000;

@@ -1,13 +1,13 @@
 // Moves of nodes that copy with their store's own tool (law 53).
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Beat } from "../../src/common/wire/streams/heartbeat.ts";
-import { MemoryStore } from "../../src/testing/index.ts";
-import { freshId, SETTINGS } from "../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../kit/virtual/nodes.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Beat } from "../../../../src/common/wire/streams/heartbeat.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { freshId, SETTINGS } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { CopyingRig } from "./copying-rig.ts";
 import { Rig } from "./rig.ts";
 

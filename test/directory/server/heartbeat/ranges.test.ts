@@ -1,13 +1,13 @@
 // A Heartbeat node's ranges from grant to release, in a healthy cluster.
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { nodeProfile } from "../../src/directory/machine/root/state.ts";
-import { freshId, others, ranges } from "../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
-import { latch } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { nodeProfile } from "../../../../src/directory/machine/root/state.ts";
+import { freshId, others, ranges } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { LEASE_MS, Rig, startsOf } from "./rig.ts";
 
 const ALL = ["", "g", "m", "t"];

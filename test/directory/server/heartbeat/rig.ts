@@ -1,39 +1,39 @@
 /** Heartbeat nodes on a virtual cluster. Every message passes through its wire encoding. */
 
 import { expect } from "vitest";
-import type { ServerId } from "../../src/common/base/brands.ts";
-import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { failed, type Result } from "../../src/common/base/result.ts";
-import { refusal } from "../../src/common/wire/refusal.ts";
-import { spansOverlap } from "../../src/common/base/span.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { failed, type Result } from "../../../../src/common/base/result.ts";
+import { refusal } from "../../../../src/common/wire/refusal.ts";
+import { spansOverlap } from "../../../../src/common/base/span.ts";
 import type {
   CreateKeyspaceRequest,
   GrantRequest,
   Refusal,
   UpdateBalancingRequest,
-} from "../../src/common/wire/api.ts";
+} from "../../../../src/common/wire/api.ts";
 import {
   type ApiServices,
   type CallContext,
   methodOf,
-} from "../../src/common/wire/api-services.ts";
-import { REASONS } from "../../src/common/wire/errors.ts";
-import { byMethod } from "../../src/common/wire/methods.ts";
+} from "../../../../src/common/wire/api-services.ts";
+import { REASONS } from "../../../../src/common/wire/errors.ts";
+import { byMethod } from "../../../../src/common/wire/methods.ts";
 import {
   type Beat,
   type BeatAnswer,
   BELL,
   HEARTBEAT,
-} from "../../src/common/wire/streams/heartbeat.ts";
+} from "../../../../src/common/wire/streams/heartbeat.ts";
 import {
   HeartbeatNode,
   type HeartbeatNodePorts,
   type Line,
   type LineEvents,
-} from "../kit/heartbeat-node.ts";
-import { freshId, grantItem, grantOf, LINEARIZABLE, SETTINGS } from "../kit/virtual/calls.ts";
-import { VirtualCluster, type VirtualClusterOptions, WAIT } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+} from "../../../kit/heartbeat-node.ts";
+import { freshId, grantItem, grantOf, LINEARIZABLE, SETTINGS } from "../../../kit/virtual/calls.ts";
+import { VirtualCluster, type VirtualClusterOptions, WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 
 export const LEASE_MS = SETTINGS.leaseDurationMs;
 

@@ -1,14 +1,14 @@
 // Balancing by load splits the ranges of Heartbeat nodes, which sample no keys and are not asked.
 import { expect, test } from "vitest";
-import { type Bytes, bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { type Span, spanContains } from "../../src/common/base/span.ts";
-import { type HashFunction, positionOf } from "../../src/common/keys/position.ts";
-import { positionProblem } from "../../src/common/keys/position-check.ts";
-import type { CreateKeyspaceRequest } from "../../src/common/wire/api.ts";
-import type { Beat } from "../../src/common/wire/streams/heartbeat.ts";
-import type { HeartbeatNode } from "../kit/heartbeat-node.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { type Bytes, bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { type Span, spanContains } from "../../../../src/common/base/span.ts";
+import { type HashFunction, positionOf } from "../../../../src/common/keys/position.ts";
+import { positionProblem } from "../../../../src/common/keys/position-check.ts";
+import type { CreateKeyspaceRequest } from "../../../../src/common/wire/api.ts";
+import type { Beat } from "../../../../src/common/wire/streams/heartbeat.ts";
+import type { HeartbeatNode } from "../../../kit/heartbeat-node.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { Rig } from "./rig.ts";
 
 const MINUTE = 60_000;

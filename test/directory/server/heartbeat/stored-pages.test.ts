@@ -1,14 +1,14 @@
 // A Heartbeat node that sends the list of its stored spans in pages.
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { STORED_SPANS_MAX } from "../../src/common/wire/limits.ts";
-import type { ReportEpochsRequest } from "../../src/common/wire/rpcs/cluster/backups.ts";
-import { RenewalBatcher } from "../../src/directory/server/features/leases/renewal-batcher.ts";
-import { backupOf, restore } from "../backup/support.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
-import { pass } from "../kit/virtual/time.ts";
-import { there } from "../there.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { STORED_SPANS_MAX } from "../../../../src/common/wire/limits.ts";
+import type { ReportEpochsRequest } from "../../../../src/common/wire/rpcs/cluster/backups.ts";
+import { RenewalBatcher } from "../../../../src/directory/server/features/leases/renewal-batcher.ts";
+import { backupOf, restore } from "../../backup/support.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
+import { pass } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { CopyingRig } from "./copying-rig.ts";
 
 const AUTO = { placement: "auto" } as const;

@@ -1,13 +1,16 @@
 // Heartbeat nodes that report what they store: restores, lineages and lost state (laws 31 and 49).
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/common/base/brands.ts";
-import { STORED_SPANS_MAX } from "../../src/common/wire/limits.ts";
-import { HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
-import { decodeToken, encodeToken } from "../../src/directory/server/features/heartbeat/token.ts";
-import { backupOf, restore } from "../backup/support.ts";
-import { CopyingStore } from "../kit/copying/store.ts";
-import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import type { Epoch } from "../../../../src/common/base/brands.ts";
+import { STORED_SPANS_MAX } from "../../../../src/common/wire/limits.ts";
+import { HEARTBEAT } from "../../../../src/common/wire/streams/heartbeat.ts";
+import {
+  decodeToken,
+  encodeToken,
+} from "../../../../src/directory/server/features/heartbeat/token.ts";
+import { backupOf, restore } from "../../backup/support.ts";
+import { CopyingStore } from "../../../kit/copying/store.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { CopyingRig } from "./copying-rig.ts";
 import { beatOf } from "./rig.ts";
 

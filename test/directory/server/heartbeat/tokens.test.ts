@@ -1,15 +1,15 @@
 // Tokens and tickets as input, and the cluster version that Heartbeat needs.
 
 import { expect, test } from "vitest";
-import { bytesToHex, hexToBytes } from "../../src/common/base/bytes.ts";
-import { TICKETS_MAX, TOKEN_BYTES_MAX } from "../../src/common/wire/limits.ts";
-import { HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
+import { bytesToHex, hexToBytes } from "../../../../src/common/base/bytes.ts";
+import { TICKETS_MAX, TOKEN_BYTES_MAX } from "../../../../src/common/wire/limits.ts";
+import { HEARTBEAT } from "../../../../src/common/wire/streams/heartbeat.ts";
 import {
   decodeTicket,
   decodeToken,
   encodeToken,
-} from "../../src/directory/server/features/heartbeat/token.ts";
-import { there } from "../there.ts";
+} from "../../../../src/directory/server/features/heartbeat/token.ts";
+import { there } from "../../../kit/there.ts";
 import { beatOf, Rig, valueOf } from "./rig.ts";
 
 test.each([

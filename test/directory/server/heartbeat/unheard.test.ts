@@ -1,9 +1,9 @@
 // Beats that acknowledge no answer, and a second process of a running node (law 50).
 
 import { expect, test } from "vitest";
-import { LINEARIZABLE } from "../kit/virtual/calls.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { LINEARIZABLE } from "../../../kit/virtual/calls.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { LEASE_MS, Rig, startsOf, valueOf } from "./rig.ts";
 
 test("a token renews for two leases, and its beats are still answered after that", async () => {

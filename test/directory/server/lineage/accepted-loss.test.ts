@@ -1,7 +1,7 @@
 // Law 57: an accepted loss takes the newest complete copy that any node has.
 import { expect, test } from "vitest";
-import { RecordedStore } from "../mover/world.ts";
-import { there } from "../there.ts";
+import { RecordedStore } from "../../../library/replication/world.ts";
+import { there } from "../../../kit/there.ts";
 import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
 
 const TWO_RANGES = { keyspace: { partitions: 2 } };

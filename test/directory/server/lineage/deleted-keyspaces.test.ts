@@ -1,6 +1,6 @@
 // Restores and rebuilds after a keyspace was deleted, purged, or created again.
 import { expect, test } from "vitest";
-import { there } from "../there.ts";
+import { there } from "../../../kit/there.ts";
 import { KEYS, NOT_FOUND, Site, type SiteOptions, UNSERVED } from "./site.ts";
 
 const LATER = /keyspace kv that was deleted: .* on a, b;/;

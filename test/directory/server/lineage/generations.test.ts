@@ -1,7 +1,7 @@
 // The id of a generation, by which a node tells two restores with the same number apart.
 import { expect, test } from "vitest";
-import { generationIdOf } from "../../src/directory/machine/root/lineage.ts";
-import { there } from "../there.ts";
+import { generationIdOf } from "../../../../src/directory/machine/root/lineage.ts";
+import { there } from "../../../kit/there.ts";
 import { Site, type SiteOptions, UNSERVED } from "./site.ts";
 
 const USED = /knows generation 1 from another restore.*--generation 2 or higher/;

@@ -1,11 +1,11 @@
 // Servers that have gone back in time, and the alarms that must stay silent (law 49).
 import { expect, test } from "vitest";
-import { TRIAL_ID_PREFIX } from "../../src/common/base/trial-cluster.ts";
-import { witnessesOf } from "../../src/directory/machine/shard/restore/witnesses.ts";
-import type { KeyEpoch } from "../../src/common/wire/api.ts";
-import { ONE } from "../backup/support.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { TRIAL_ID_PREFIX } from "../../../../src/common/base/trial-cluster.ts";
+import { witnessesOf } from "../../../../src/directory/machine/shard/restore/witnesses.ts";
+import type { KeyEpoch } from "../../../../src/common/wire/api.ts";
+import { ONE } from "../../backup/support.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { Site, type SiteOptions, UNSERVED } from "./site.ts";
 
 /** Node a's ranges move to b after the image, and are overwritten there. */

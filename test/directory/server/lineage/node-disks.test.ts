@@ -1,6 +1,6 @@
 // A node's own disks: a store that was put back, one that reorders writes, and a full directory.
 import { expect, test } from "vitest";
-import { there } from "../there.ts";
+import { there } from "../../../kit/there.ts";
 import { Site, UNSERVED } from "./site.ts";
 
 test("an older store serves no overwritten value, also of ranges whose epochs it still has", async () => {

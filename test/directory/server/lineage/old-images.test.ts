@@ -1,11 +1,11 @@
 // Law 57: the cluster logs how far each store has got, so a node on an older image is noticed.
 import { expect, test } from "vitest";
-import { storePositionsOf } from "../../src/directory/machine/root/registry/store-positions.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
-import { MemoryTransfers } from "../../src/testing/replication/memory-transfers.ts";
-import { cadastreOf } from "../kit/virtual/clients.ts";
-import type { RecordedStore } from "../mover/world.ts";
-import { there } from "../there.ts";
+import { storePositionsOf } from "../../../../src/directory/machine/root/registry/store-positions.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { MemoryTransfers } from "../../../../src/testing/replication/memory-transfers.ts";
+import { cadastreOf } from "../../../kit/virtual/clients.ts";
+import type { RecordedStore } from "../../../library/replication/world.ts";
+import { there } from "../../../kit/there.ts";
 import { KEYS, Site, UNSERVED } from "./site.ts";
 
 const THREE = { keyspace: { replicas: 3, minInSync: 2, partitions: 3 } };

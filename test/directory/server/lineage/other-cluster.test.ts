@@ -1,9 +1,9 @@
 // Nodes whose local data belongs to another cluster than the one that answers (law 49).
 import { expect, test } from "vitest";
-import type { CoordinationError, JoinOptions } from "../../src/index.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
-import { cadastreOf } from "../kit/virtual/clients.ts";
-import { there } from "../there.ts";
+import type { CoordinationError, JoinOptions } from "../../../../src/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { cadastreOf } from "../../../kit/virtual/clients.ts";
+import { there } from "../../../kit/there.ts";
 import { withoutLineage, Site, UNSERVED } from "./site.ts";
 
 const OTHER = /belongs to another cluster.*cluster rebuild.*only a test.* delete a and its store$/;

@@ -1,6 +1,6 @@
 // Clusters that take their lineage from their nodes: a rebuild, and a restore of an old backup.
 import { expect, test } from "vitest";
-import { there } from "../there.ts";
+import { there } from "../../../kit/there.ts";
 import { withoutLineage, NOT_FOUND, Site, UNSERVED } from "./site.ts";
 
 test.each([1, 3])(

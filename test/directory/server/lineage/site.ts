@@ -1,9 +1,12 @@
 // A cluster with storage nodes under a supervisor, in virtual time. The servers' disks, the nodes'
 // directories and their stores can each be saved and put back, as an operator might by mistake.
 import { randomUUID } from "node:crypto";
-import { concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { emptyImage } from "../../src/directory/backup/rebuild.ts";
-import { beginGeneration, type NewGeneration } from "../../src/directory/backup/generation.ts";
+import { concatBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { emptyImage } from "../../../../src/directory/backup/rebuild.ts";
+import {
+  beginGeneration,
+  type NewGeneration,
+} from "../../../../src/directory/backup/generation.ts";
 import {
   type Cadastre,
   type Claim,
@@ -14,18 +17,22 @@ import {
   receiptOf,
   type RequestContext,
   type StorageNode,
-} from "../../src/index.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { localRefusal } from "../../src/library/client/errors.ts";
-import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
-import { MemoryTransfers } from "../../src/testing/replication/memory-transfers.ts";
-import { type RestoreChoices, backupOf, diskOf, nextOf, restore } from "../backup/support.ts";
-import { startCommand } from "../kit/virtual/cli.ts";
-import { cadastreOf, clientOf, VirtualClients } from "../kit/virtual/clients.ts";
-import { type Disk, VirtualCluster, type VirtualClusterOptions } from "../kit/virtual/cluster.ts";
-import { hasSettled } from "../kit/virtual/time.ts";
-import { RecordedStore, textOf } from "../mover/world.ts";
-import { there } from "../there.ts";
+} from "../../../../src/index.ts";
+import type { Client } from "../../../../src/library/client/client.ts";
+import { localRefusal } from "../../../../src/library/client/errors.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { MemoryTransfers } from "../../../../src/testing/replication/memory-transfers.ts";
+import { type RestoreChoices, backupOf, diskOf, nextOf, restore } from "../../backup/support.ts";
+import { startCommand } from "../../../kit/virtual/cli.ts";
+import { cadastreOf, clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
+import {
+  type Disk,
+  VirtualCluster,
+  type VirtualClusterOptions,
+} from "../../../kit/virtual/cluster.ts";
+import { hasSettled } from "../../../kit/virtual/time.ts";
+import { RecordedStore, textOf } from "../../../library/replication/world.ts";
+import { there } from "../../../kit/there.ts";
 
 export const KEYS = Array.from({ length: 24 }, (_, at) => `key-${at}`);
 export const NOT_FOUND = "not found";

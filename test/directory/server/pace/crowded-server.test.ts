@@ -1,9 +1,9 @@
 // What servers do differently while one of them is crowded with clients (decision 0092).
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 import { WatchTable } from "../watch/watch-table.ts";
 
 async function withCrowdedLeader(leaseMs: number) {

@@ -1,11 +1,11 @@
 /** What an idle cluster does in virtual time, and that it still notices what it must. */
 
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
-import { clusterWith, join } from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
+import { clusterWith, join } from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 
 async function idleCluster(options: VirtualClusterOptions = {}) {
   const counts = { ticks: 0, heartbeats: [0, 0] };

@@ -1,13 +1,13 @@
 // A node whose only way to the servers is one address of a TCP load balancer (law 43).
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { localRefusal } from "../../../src/library/client/errors.ts";
-import { Servers } from "../../../src/library/client/servers.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { cadastreOf, clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
-import { SHARD, VirtualCluster } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { localRefusal } from "../../../../src/library/client/errors.ts";
+import { Servers } from "../../../../src/library/client/servers.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { cadastreOf, clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD, VirtualCluster } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 
 const BALANCER = "balancer:1";
 

@@ -1,10 +1,10 @@
 // How long a partial partition may hold writes up. integration/chaos/partial-partition.test.ts cuts
 // the same links between real processes, where time proves nothing.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { registration } from "../../kit/values.ts";
-import { requestId, ROOT, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { registration } from "../../../kit/values.ts";
+import { requestId, ROOT, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 
 /** The longest, with default settings. */
 const ELECTION_TIMEOUT_MS = 1_200;

@@ -1,9 +1,9 @@
 /** A cluster whose disks or links are all slow is slower, and nothing else (law 43). */
 
 import { describe, expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { LINEARIZABLE, listRequest, others } from "../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { LINEARIZABLE, listRequest, others } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
 import { type Delay, type SlowCluster, slowCluster } from "./slow-cluster.ts";
 
 /** A node has 6.2 s from the time at which a renewal is due until its lease lapses. */

@@ -1,11 +1,11 @@
 /** A virtual cluster whose disks, links and event loops can be made slow while it runs. */
 
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import type { DurableStep, LogStore, Timers } from "../../../src/directory/replica/ports.ts";
-import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
-import type { Owner } from "../../../src/common/wire/api.ts";
-import { clusterWith, join } from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import type { DurableStep, LogStore, Timers } from "../../../../src/directory/replica/ports.ts";
+import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
+import type { Owner } from "../../../../src/common/wire/api.ts";
+import { clusterWith, join } from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
 
 export interface Delay {
   syncMs?: number;

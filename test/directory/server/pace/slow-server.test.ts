@@ -1,11 +1,11 @@
 /** One server that is much slower than its peers costs no more than its death (law 43). */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { handOverAll } from "../../../src/directory/server/features/cluster/slow-leader.ts";
-import { FORGIVEN_MS, Probation } from "../../../src/directory/server/peers/pace/pace-gauge.ts";
-import { listRequest, others } from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { handOverAll } from "../../../../src/directory/server/features/cluster/slow-leader.ts";
+import { FORGIVEN_MS, Probation } from "../../../../src/directory/server/peers/pace/pace-gauge.ts";
+import { listRequest, others } from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
 import { type Delay, slowCluster } from "./slow-cluster.ts";
 
 async function started(count = 3) {

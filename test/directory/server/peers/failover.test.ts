@@ -1,20 +1,20 @@
 /** The failover loop against scripted servers: who is asked when, and whose answer is final. */
 
 import { expect, test, vi } from "vitest";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import { text } from "../../../src/common/base/codec.ts";
-import { failed, ok, type Result } from "../../../src/common/base/result.ts";
-import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import type { ForwardAnswer, Forwarder } from "../../../src/directory/replica/ports.ts";
-import { ShardHolders } from "../../../src/directory/server/groups/holders.ts";
-import { NOT_LEADER } from "../../../src/directory/server/peers/dispatcher.ts";
-import { callPeer, PATIENCE_MS } from "../../../src/directory/server/peers/failover.ts";
-import { binaryCodecs, type PeerMethod } from "../../../src/directory/server/peers/methods.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import type { Refusal } from "../../../src/common/wire/api.ts";
-import { outcomeToBytes } from "../../../src/common/wire/proxied-read.ts";
-import { refusal } from "../../../src/common/wire/refusal.ts";
-import { there } from "../../there.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import { text } from "../../../../src/common/base/codec.ts";
+import { failed, ok, type Result } from "../../../../src/common/base/result.ts";
+import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
+import type { ForwardAnswer, Forwarder } from "../../../../src/directory/replica/ports.ts";
+import { ShardHolders } from "../../../../src/directory/server/groups/holders.ts";
+import { NOT_LEADER } from "../../../../src/directory/server/peers/dispatcher.ts";
+import { callPeer, PATIENCE_MS } from "../../../../src/directory/server/peers/failover.ts";
+import { binaryCodecs, type PeerMethod } from "../../../../src/directory/server/peers/methods.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import type { Refusal } from "../../../../src/common/wire/api.ts";
+import { outcomeToBytes } from "../../../../src/common/wire/proxied-read.ts";
+import { refusal } from "../../../../src/common/wire/refusal.ts";
+import { there } from "../../../kit/there.ts";
 
 const DEADLINE_MS = 10_000;
 const codecs = binaryCodecs(text, text);

@@ -1,7 +1,7 @@
 // When a leader holds its log time, and for how long (law 51).
 import { expect, test } from "vitest";
-import { HOLD_MS_MAX, OwnDelay } from "../../../src/directory/server/peers/pace/own-delay.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
+import { HOLD_MS_MAX, OwnDelay } from "../../../../src/directory/server/peers/pace/own-delay.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 
 const TICK_MS = 50;
 

@@ -1,10 +1,10 @@
 // Hand-overs are asked for (law 40) and paced, with whole servers and real nodes on virtual time.
 import { expect, test, vi } from "vitest";
-import type { HandOverAsk, HandOverProgress } from "../../../src/common/wire/api.ts";
-import { followerAndLeader } from "../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { HandOverAsk, HandOverProgress } from "../../../../src/common/wire/api.ts";
+import { followerAndLeader } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 /** Node "a" owns everything and "b" has just joined. The test answers a's asks in its place. */
 async function answering(state: HandOverProgress["state"] | "mute", partitions = 2) {

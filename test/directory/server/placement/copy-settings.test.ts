@@ -1,14 +1,14 @@
 // Law 38 through the services. The nodes hold real leases, and the test speaks for their movers.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { minInSyncOf } from "../../../src/directory/machine/shard/moves/in-sync.ts";
-import { ownerOf } from "../../../src/directory/machine/shard/ranges/ranges.ts";
-import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { minInSyncOf } from "../../../../src/directory/machine/shard/moves/in-sync.ts";
+import { ownerOf } from "../../../../src/directory/machine/shard/ranges/ranges.ts";
+import type { ShardState } from "../../../../src/directory/machine/shard/state.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 const LOCAL = { data: "local", partitions: 1, replicas: 2 } as const;
 const OLD = { protocol: undefined };

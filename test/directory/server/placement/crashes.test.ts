@@ -1,11 +1,11 @@
 // Law 44 on real servers and nodes. test/sim/data/fleet runs whole deploys with default settings.
 import { expect, test } from "vitest";
-import type { JoinOptions, KeyspaceOptions } from "../../../src/index.ts";
-import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
-import { STEP_WAITS } from "../../../src/common/base/time/step-waits.ts";
-import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import type { JoinOptions, KeyspaceOptions } from "../../../../src/index.ts";
+import { BLAME_TUNING } from "../../../../src/directory/balancer/observe/blame/suspects.ts";
+import { STEP_WAITS } from "../../../../src/common/base/time/step-waits.ts";
+import { MemoryStore } from "../../../../src/testing/replication/memory-store.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 class Deployment extends World {
   readonly #stores = new Map<string, MemoryStore>();

@@ -1,12 +1,12 @@
 // Workers of node:cluster that join with one address.
 import { expect, test, vi } from "vitest";
-import type { GroupId } from "../../../src/common/base/brands.ts";
-import type { JoinOptions } from "../../../src/index.ts";
-import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
-import { cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
-import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import type { JoinOptions } from "../../../../src/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { cadastreOf, VirtualClients } from "../../../kit/virtual/clients.ts";
+import type { VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 const TAKEN = { reason: "ALREADY_EXISTS", refusal: { field: "addresses" } };
 

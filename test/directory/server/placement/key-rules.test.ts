@@ -1,11 +1,11 @@
 // Nodes and gateways of one keyspace whose key rules differ, on whole servers in virtual time.
 import { expect, test, vi } from "vitest";
-import type { GroupId } from "../../../src/common/base/brands.ts";
-import type { JoinOptions, KeySource } from "../../../src/index.ts";
-import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
-import { cadastreOf, routerOver, VirtualClients } from "../../kit/virtual/clients.ts";
-import { SHARD, type VirtualClusterOptions, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import type { JoinOptions, KeySource } from "../../../../src/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { cadastreOf, routerOver, VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD, type VirtualClusterOptions, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 
 type Key = KeySource | KeySource[];
 

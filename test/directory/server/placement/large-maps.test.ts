@@ -4,15 +4,15 @@
  */
 
 import { expect, test } from "vitest";
-import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { SLICE_SIZE } from "../../../src/directory/machine/shard/grants/pacing.ts";
-import type { RangeRecord } from "../../../src/common/wire/api.ts";
-import { METHODS } from "../../../src/common/wire/methods.ts";
-import { listRequest, tiles } from "../../kit/virtual/calls.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
-import { watchRequest } from "../../kit/values.ts";
+import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { SLICE_SIZE } from "../../../../src/directory/machine/shard/grants/pacing.ts";
+import type { RangeRecord } from "../../../../src/common/wire/api.ts";
+import { METHODS } from "../../../../src/common/wire/methods.ts";
+import { listRequest, tiles } from "../../../kit/virtual/calls.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
+import { watchRequest } from "../../../kit/values.ts";
 
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 const PART_ROWS = 2_000;

@@ -1,7 +1,7 @@
 // A dead node's leases while each leader lives only briefly (laws 7 and 11), on virtual time.
 import { expect, test } from "vitest";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../../../kit/virtual/nodes.ts";
 
 const TERM_MS = 900;
 const TERMS_MAX = 40;

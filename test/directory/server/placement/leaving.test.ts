@@ -1,18 +1,21 @@
 // What a clean stop leaves behind: no session, no problem in `status`, and in the end no name.
 import { expect, test } from "vitest";
-import type { MonotonicMs } from "../../../src/common/base/brands.ts";
-import { REGISTRY_BYTES_MAX, registryBytesOf } from "../../../src/directory/machine/root/nodes.ts";
-import type { RootState } from "../../../src/directory/machine/root/state.ts";
+import type { MonotonicMs } from "../../../../src/common/base/brands.ts";
+import {
+  REGISTRY_BYTES_MAX,
+  registryBytesOf,
+} from "../../../../src/directory/machine/root/nodes.ts";
+import type { RootState } from "../../../../src/directory/machine/root/state.ts";
 import {
   ABSENT_MS_MIN,
   FORGET_LEFT_AFTER_MS,
   isFull,
-} from "../../../src/directory/server/features/nodes/forgetting.ts";
-import { asCoordinationError } from "../../../src/library/client/errors.ts";
+} from "../../../../src/directory/server/features/nodes/forgetting.ts";
+import { asCoordinationError } from "../../../../src/library/client/errors.ts";
 import { backupOf, restore } from "../../backup/support.ts";
-import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 const ONE_SERVER = { count: 1 };
 

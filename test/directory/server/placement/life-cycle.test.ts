@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { freshId } from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
-import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { freshId } from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { byCode, LEASE_MS, VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 /** A session outlasts the node's leases. */
 const SESSION_MS = 11_000;

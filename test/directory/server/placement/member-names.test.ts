@@ -1,9 +1,9 @@
 // Which nodes state a member name, and when the root keeps it.
 import { expect, test, vi } from "vitest";
-import type { Cadastre } from "../../../src/index.ts";
-import { cadastreOf } from "../../kit/virtual/clients.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { World } from "../../kit/virtual/world.ts";
+import type { Cadastre } from "../../../../src/index.ts";
+import { cadastreOf } from "../../../kit/virtual/clients.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { World } from "../../../kit/virtual/world.ts";
 
 test("the root keeps the name that the workers of a process share", async () => {
   const nodes = await VirtualNodes.with([]);

@@ -1,12 +1,12 @@
 // Placement tells processes apart: the workers of one are one member, and a node's old process is
 // not its new one.
 import { expect, test } from "vitest";
-import type { Cadastre, WorkContext, Worker } from "../../../src/index.ts";
-import { register } from "../../kit/virtual/calls.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import type { Cadastre, WorkContext, Worker } from "../../../../src/index.ts";
+import { register } from "../../../kit/virtual/calls.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const untilStopped = ({ stopping }: WorkContext) =>
   new Promise((resolve) => stopping.addEventListener("abort", resolve));

@@ -1,15 +1,15 @@
 // A storage node whose data directory has the higher epochs of an earlier cluster (law 17).
 import { expect, onTestFinished, test, vi } from "vitest";
-import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
-import type { KeyspaceOptions } from "../../../src/index.ts";
-import { replaceableKeyspaces } from "../../../src/library/fence/group/foreign-marks.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
-import { epoch } from "../../fence/support.ts";
-import { cadastreOf } from "../../kit/virtual/clients.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { REVISION_INDEX_LIMIT } from "../../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
+import type { KeyspaceOptions } from "../../../../src/index.ts";
+import { replaceableKeyspaces } from "../../../../src/library/fence/group/foreign-marks.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { epoch } from "../../../library/fence/support.ts";
+import { cadastreOf } from "../../../kit/virtual/clients.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 
 const HIGH = epoch(1e6);
 

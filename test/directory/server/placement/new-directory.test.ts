@@ -1,10 +1,10 @@
 // Whole storage nodes that come back under their id with an empty data directory (law 13).
 import { expect, test } from "vitest";
-import { MemoryStore } from "../../../src/testing/index.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
 import { give, localOnA, makeAutomatic, STOPPED } from "../../backup/operator.ts";
 import { backupOf, restore } from "../../backup/support.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { MoverWorld } from "../../mover/world.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { MoverWorld } from "../../../library/replication/world.ts";
 
 const EMPTY = { dataDir: "empty", wait: true };
 

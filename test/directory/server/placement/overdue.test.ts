@@ -1,12 +1,12 @@
 // The limits of law 50, from both sides: what hangs is moved, and what is only slow is not.
 import { describe, expect, test } from "vitest";
-import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
-import { ProcessClock } from "../../kit/virtual/process-clock.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { Fault } from "../../sim/gray/waits/fault.ts";
-import type { Kind } from "../../sim/gray/waits/points.ts";
-import { KEYS, Scene } from "../../sim/gray/waits/scene.ts";
-import { there } from "../../there.ts";
+import { bytesToUtf8 } from "../../../../src/common/base/bytes.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { Fault } from "../../../sim/gray/waits/fault.ts";
+import type { Kind } from "../../../sim/gray/waits/points.ts";
+import { KEYS, Scene } from "../../../sim/gray/waits/scene.ts";
+import { there } from "../../../kit/there.ts";
 
 const MINUTE = 60_000;
 const SLOW = { timeout: 120_000 };

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
-import { register } from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
-import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
-import { grantItem } from "../../kit/values.ts";
+import { BLAME_TUNING } from "../../../../src/directory/balancer/observe/blame/suspects.ts";
+import { register } from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD } from "../../../kit/virtual/cluster.ts";
+import { byCode, LEASE_MS, VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 test("a dead node's ranges fail over when its lease ends, and no others move", async () => {
   const placed = await VirtualNodes.with(["a", "b", "c"]);

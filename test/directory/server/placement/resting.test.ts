@@ -1,8 +1,8 @@
 // Idle nodes rest from their reports (decision 0090), with whole servers on virtual time.
 import { expect, test, vi } from "vitest";
-import type { ListKeyspacesAnswer } from "../../../src/common/wire/api.ts";
-import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import type { ListKeyspacesAnswer } from "../../../../src/common/wire/api.ts";
+import { SHARD, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 
 /** Three nodes with four ranges each, which have been idle for a while. */
 async function idle(idleMs = 5_000, options: VirtualClusterOptions = {}) {

@@ -1,10 +1,10 @@
 // Laws 39 and 44 for a service that crashes or hangs while its node lives, as behind a sidecar.
 import { expect, test } from "vitest";
-import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
-import { TUNING } from "../../../src/directory/balancer/tuning.ts";
-import { StorageNode } from "../../../src/library/join/storage-node.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { BLAME_TUNING } from "../../../../src/directory/balancer/observe/blame/suspects.ts";
+import { TUNING } from "../../../../src/directory/balancer/tuning.ts";
+import { StorageNode } from "../../../../src/library/join/storage-node.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const CRASH = { why: "the service exited with code 1", isCrash: true };
 const LONG = { timeout: 120_000 };

@@ -1,23 +1,26 @@
 // Law 45: the planner leaves settled keyspaces alone, and misses nothing by that (decision 0089).
 import { afterEach, expect, test, vi } from "vitest";
-import { OrderedMap } from "../../../src/common/base/collections/ordered-map.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
+import { OrderedMap } from "../../../../src/common/base/collections/ordered-map.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
 import {
   Agenda,
   AGENDA_TUNING,
   type Picture,
-} from "../../../src/directory/balancer/view/agenda/agenda.ts";
-import { Settlement } from "../../../src/directory/balancer/view/agenda/settled.ts";
-import { copiesView } from "../../../src/directory/balancer/view/read-copies.ts";
-import { plan } from "../../../src/directory/balancer/planner.ts";
-import { clusterView, type ViewSource } from "../../../src/directory/balancer/view/read-cluster.ts";
-import { keyspaceOf } from "../../../src/directory/machine/shard/ranges/ranges.ts";
-import { DutyRunner } from "../../../src/directory/server/groups/duty-runner.ts";
-import type { KeyspaceOptions } from "../../../src/index.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/directory/balancer/view/agenda/agenda.ts";
+import { Settlement } from "../../../../src/directory/balancer/view/agenda/settled.ts";
+import { copiesView } from "../../../../src/directory/balancer/view/read-copies.ts";
+import { plan } from "../../../../src/directory/balancer/planner.ts";
+import {
+  clusterView,
+  type ViewSource,
+} from "../../../../src/directory/balancer/view/read-cluster.ts";
+import { keyspaceOf } from "../../../../src/directory/machine/shard/ranges/ranges.ts";
+import { DutyRunner } from "../../../../src/directory/server/groups/duty-runner.ts";
+import type { KeyspaceOptions } from "../../../../src/index.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { MemoryStore } from "../../../../src/testing/replication/memory-store.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const LONG = { timeout: 120_000 };
 const NODE_IDS = ["a", "b", "c", "d"];

@@ -1,13 +1,13 @@
 // Placement follows readiness (law 39), with whole servers and real nodes on virtual time.
 import { describe, expect, test } from "vitest";
-import { takeSeat } from "../../../src/library/fence/seat.ts";
-import type { KeyspaceOptions } from "../../../src/index.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { MemoryEpochs } from "../../../test/fence/support.ts";
-import { followerAndLeader } from "../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { takeSeat } from "../../../../src/library/fence/seat.ts";
+import type { KeyspaceOptions } from "../../../../src/index.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { MemoryEpochs } from "../../../library/fence/support.ts";
+import { followerAndLeader } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 const EVEN = { a: 4, b: 4, c: 4 };
 

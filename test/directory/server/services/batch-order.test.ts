@@ -1,15 +1,15 @@
 // Batched lookups over many chunks of ranges, in a server's map and a router's, against a scan.
 import { expect, test } from "vitest";
-import { compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { bytesMap, compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import type { RangeRecord, RangeSlot } from "../../../src/directory/machine/shard/types.ts";
-import { RouteMemo } from "../../../src/directory/server/calls/records.ts";
-import { answerBatch } from "../../../src/directory/server/features/directory/lookups.ts";
-import type { ReadAnswer } from "../../../src/common/wire/api.ts";
+import { compareBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { bytesMap, compareStrings } from "../../../../src/common/base/collections/ordered-map.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import type { RangeRecord, RangeSlot } from "../../../../src/directory/machine/shard/types.ts";
+import { RouteMemo } from "../../../../src/directory/server/calls/records.ts";
+import { answerBatch } from "../../../../src/directory/server/features/directory/lookups.ts";
+import type { ReadAnswer } from "../../../../src/common/wire/api.ts";
 import { ShardHarness } from "../../machine/shard/harness.ts";
-import { there } from "../../there.ts";
+import { there } from "../../../kit/there.ts";
 
 test("each key gets its range, and each range is listed once, in key order", () => {
   const prng = Prng.fromSeed(1);

@@ -5,13 +5,13 @@
  */
 
 import { expect, test, vi } from "vitest";
-import { defined } from "../../../src/common/base/assert.ts";
-import type { Epoch } from "../../../src/common/base/brands.ts";
-import { EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { SLICE_COST } from "../../../src/directory/server/groups/read-slices.ts";
-import { clusterWith, grant, join, list, listRequest } from "../../kit/virtual/calls.ts";
-import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { defined } from "../../../../src/common/base/assert.ts";
+import type { Epoch } from "../../../../src/common/base/brands.ts";
+import { EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { SLICE_COST } from "../../../../src/directory/server/groups/read-slices.ts";
+import { clusterWith, grant, join, list, listRequest } from "../../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
 import { open, pull } from "../watch/watch-table.ts";
 
 const FLOOD = 500;

@@ -4,16 +4,16 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import type { Renewal } from "../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { SubmitOutcome } from "../../../src/directory/replica/requests/group-access.ts";
-import type { ShardAccess } from "../../../src/directory/server/groups/cluster-groups.ts";
-import { RenewalBatcher } from "../../../src/directory/server/features/leases/renewal-batcher.ts";
-import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import type { Owner } from "../../../src/common/wire/api.ts";
+import type { GroupId, Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import type { Renewal } from "../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { SubmitOutcome } from "../../../../src/directory/replica/requests/group-access.ts";
+import type { ShardAccess } from "../../../../src/directory/server/groups/cluster-groups.ts";
+import { RenewalBatcher } from "../../../../src/directory/server/features/leases/renewal-batcher.ts";
+import type { ShardAnswer } from "../../../../src/directory/machine/shard/answers.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import type { Owner } from "../../../../src/common/wire/api.ts";
 import {
   clusterWith,
   electedCluster,
@@ -22,10 +22,10 @@ import {
   others,
   register,
   revisionAt,
-} from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { firstRequestId, grantItem } from "../../kit/values.ts";
+} from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { firstRequestId, grantItem } from "../../../kit/values.ts";
 
 const INTERVAL_MS = 50;
 

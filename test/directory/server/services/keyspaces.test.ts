@@ -4,12 +4,12 @@
  */
 
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { KeyspaceTerms } from "../../../src/directory/machine/shard/types.ts";
-import type { ImportRow, RequestId } from "../../../src/common/wire/api.ts";
-import { grant, join, list } from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { KeyspaceTerms } from "../../../../src/directory/machine/shard/types.ts";
+import type { ImportRow, RequestId } from "../../../../src/common/wire/api.ts";
+import { grant, join, list } from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, SHORT_LEASES, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
 
 function requestId(sequence: number): RequestId {
   return { clientId: "k", sequence, seenRevision: 0 as Revision, acknowledgedBelow: 0 };

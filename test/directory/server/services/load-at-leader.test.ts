@@ -1,7 +1,7 @@
 // Every server's console shows the load, although only the shard's leader receives the reports.
 import { expect, test, vi } from "vitest";
-import { electedCluster, register } from "../../kit/virtual/calls.ts";
-import { WAIT } from "../../kit/virtual/cluster.ts";
+import { electedCluster, register } from "../../../kit/virtual/calls.ts";
+import { WAIT } from "../../../kit/virtual/cluster.ts";
 
 test("a follower fetches the leader's load on request, and says so if it cannot", async () => {
   const { cluster, follower } = await electedCluster([]);

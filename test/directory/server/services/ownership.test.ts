@@ -4,9 +4,9 @@
  */
 
 import { expect, test, vi } from "vitest";
-import type { Epoch, Incarnation, Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { RenewalBatcher } from "../../../src/directory/server/features/leases/renewal-batcher.ts";
+import type { Epoch, Incarnation, Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { RenewalBatcher } from "../../../../src/directory/server/features/leases/renewal-batcher.ts";
 import type {
   GrantRequest,
   Owner,
@@ -16,7 +16,7 @@ import type {
   ReleaseItem,
   RenewAnswer,
   RenewRequest,
-} from "../../../src/common/wire/api.ts";
+} from "../../../../src/common/wire/api.ts";
 import {
   clusterWith,
   electedCluster,
@@ -30,10 +30,10 @@ import {
   registerRequest,
   revisionAt,
   SETTINGS,
-} from "../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
-import { grantItem } from "../../kit/values.ts";
+} from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 function renewRequest(
   owner: Owner,

@@ -3,10 +3,10 @@
  */
 
 import { expect, test } from "vitest";
-import { electedCluster, grantOf, join, others, ranges } from "../../kit/virtual/calls.ts";
-import { SHARD, type VirtualClusterOptions, WAIT } from "../../kit/virtual/cluster.ts";
-import type { GrantRequest } from "../../../src/common/wire/api.ts";
-import { grantItem } from "../../kit/values.ts";
+import { electedCluster, grantOf, join, others, ranges } from "../../../kit/virtual/calls.ts";
+import { SHARD, type VirtualClusterOptions, WAIT } from "../../../kit/virtual/cluster.ts";
+import type { GrantRequest } from "../../../../src/common/wire/api.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 async function setUp(count: number, options: VirtualClusterOptions = {}) {
   const keys = Array.from({ length: count - 1 }, (_, at) => String(10_000 + at));

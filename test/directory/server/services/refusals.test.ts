@@ -1,25 +1,28 @@
 /** Every refusal of machines and replicas: a reason, one line with a remedy, and its values. */
 
 import { describe, expect, test } from "vitest";
-import type { Epoch, Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { type RootRefused, ROOT_REFUSALS } from "../../../src/directory/machine/root/commands.ts";
+import type { Epoch, Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import {
+  type RootRefused,
+  ROOT_REFUSALS,
+} from "../../../../src/directory/machine/root/commands.ts";
 import {
   refused,
   REFUSAL_REASONS,
   type RefusalReason,
-} from "../../../src/directory/machine/shard/answers.ts";
-import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
-import type { SubmitFailure } from "../../../src/directory/replica/requests/group-access.ts";
+} from "../../../../src/directory/machine/shard/answers.ts";
+import type { RangeRecord } from "../../../../src/directory/machine/shard/types.ts";
+import type { SubmitFailure } from "../../../../src/directory/replica/requests/group-access.ts";
 import {
   refuseByRoot,
   refuseByShard,
   refuseSubmit,
   refuseUnavailable,
-} from "../../../src/directory/server/calls/refusals.ts";
-import { ERROR_TEXTS } from "../../../src/directory/server/features/services.ts";
-import type { Descriptor, Refusal } from "../../../src/common/wire/api.ts";
-import { type Reason, REASONS } from "../../../src/common/wire/errors.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
+} from "../../../../src/directory/server/calls/refusals.ts";
+import { ERROR_TEXTS } from "../../../../src/directory/server/features/services.ts";
+import type { Descriptor, Refusal } from "../../../../src/common/wire/api.ts";
+import { type Reason, REASONS } from "../../../../src/common/wire/errors.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { rangeWith } from "../../machine/shard/harness.ts";
 
 const RANGE: RangeRecord = rangeWith({

@@ -7,27 +7,27 @@ import type {
   Incarnation,
   MonotonicMs,
   Revision,
-} from "../../../src/common/base/brands.ts";
-import type { HoldChange } from "../../../src/directory/machine/shard/types.ts";
+} from "../../../../src/common/base/brands.ts";
+import type { HoldChange } from "../../../../src/directory/machine/shard/types.ts";
 import type {
   Renewal,
   RenewalAnswer,
-} from "../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
-import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import type { SubmitOutcome } from "../../../src/directory/replica/requests/group-access.ts";
-import { forwardedHandler } from "../../../src/directory/server/features/leases/forwarded.ts";
+} from "../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardAnswer } from "../../../../src/directory/machine/shard/answers.ts";
+import type { ShardRequest } from "../../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import type { SubmitOutcome } from "../../../../src/directory/replica/requests/group-access.ts";
+import { forwardedHandler } from "../../../../src/directory/server/features/leases/forwarded.ts";
 import type {
   ClusterGroups,
   ShardAccess,
-} from "../../../src/directory/server/groups/cluster-groups.ts";
+} from "../../../../src/directory/server/groups/cluster-groups.ts";
 import {
   RenewalBatcher,
   type RenewalOutcome,
-} from "../../../src/directory/server/features/leases/renewal-batcher.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+} from "../../../../src/directory/server/features/leases/renewal-batcher.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
 import { rangeWith } from "../../machine/shard/harness.ts";
 
 const INTERVAL_MS = 100;

@@ -1,7 +1,7 @@
 // Which starts of a storage node prove that its previous process is dead (law 13).
 import { expect, test } from "vitest";
-import { clusterWith, freshId } from "../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import { clusterWith, freshId } from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
 
 test.each([
   { before: true, now: true, proven: true },

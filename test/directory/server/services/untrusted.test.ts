@@ -1,7 +1,7 @@
 /** What an owner must hold, and what becomes of ranges whose owner does not (law 17). */
 
 import { expect, test } from "vitest";
-import type { Owner, RangeRecord } from "../../../src/common/wire/api.ts";
+import type { Owner, RangeRecord } from "../../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -9,9 +9,9 @@ import {
   grantOf,
   join,
   list,
-} from "../../kit/virtual/calls.ts";
-import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { grantItem } from "../../kit/values.ts";
+} from "../../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 /** A range of the keyspace, accepted by n1 and released; then granted to n2. */
 async function moved(cluster: VirtualCluster, keyspace: string): Promise<{ readonly n2: Owner }> {

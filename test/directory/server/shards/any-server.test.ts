@@ -1,15 +1,15 @@
 /** A server that holds no shard answers every call. */
 
 import { expect, test } from "vitest";
-import type { Epoch, ServerId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Epoch, ServerId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
 import { backupOf, imageIn, restore, untilServed } from "../../backup/support.ts";
-import { LINEARIZABLE, listRequest } from "../../kit/virtual/calls.ts";
-import { requestId, ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { grantItem, watchRequest } from "../../kit/values.ts";
+import { LINEARIZABLE, listRequest } from "../../../kit/virtual/calls.ts";
+import { requestId, ROOT, SHARD, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { grantItem, watchRequest } from "../../../kit/values.ts";
 
 const EMPTY = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };

@@ -1,11 +1,11 @@
 /** Background work for a shard without a quorum holds up no work for another shard (law 41). */
 
 import { describe, expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import type { RootCommand } from "../../../src/directory/machine/root/commands.ts";
-import { replicaOf } from "../../../src/directory/replica/host.ts";
-import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import type { RootCommand } from "../../../../src/directory/machine/root/commands.ts";
+import { replicaOf } from "../../../../src/directory/replica/host.ts";
+import { VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 
 const TERMS = { leaseDurationMs: 6_000, renewIntervalMs: 2_000 };
 const FIRST = 1 as ServerId;

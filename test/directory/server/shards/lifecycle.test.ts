@@ -1,8 +1,8 @@
 /** Replicas that are created and deleted while their servers run (law 30). */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
 
 const THIRD = 3 as ServerId;
 const TIGHT = { checkpointBytesMin: 1, logTrailingBytes: 0, snapshotBytesPerSecond: 1e9 };

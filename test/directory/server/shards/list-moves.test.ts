@@ -1,11 +1,11 @@
 /** ListMoves without a shard, as the JSON API and clients in other languages send it. */
 
 import { expect, test } from "vitest";
-import { ROOT_GROUP } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { mergePages } from "../../../src/directory/server/features/moves/moves.ts";
-import type { Move } from "../../../src/common/wire/api.ts";
-import { MoverWorld } from "../../mover/world.ts";
+import { ROOT_GROUP } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { mergePages } from "../../../../src/directory/server/features/moves/moves.ts";
+import type { Move } from "../../../../src/common/wire/api.ts";
+import { MoverWorld } from "../../../library/replication/world.ts";
 
 test("it lists the moves of every shard", async () => {
   const world = await MoverWorld.start("ab");

@@ -1,19 +1,19 @@
 /** Servers that come and go while shards split and move, by the steps of the CLI. */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
 import {
   addServer,
   promoteServer,
   removeServer,
   replaceServer,
-} from "../../../src/cli/verbs/cluster/change-cluster.ts";
-import { OperatedCluster } from "../../../src/cli/verbs/cluster/operated-cluster.ts";
-import type { Connection } from "../../../src/cli/verb-world.ts";
-import { serversOf } from "../../../src/directory/replica/host.ts";
-import { ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/cli/verbs/cluster/change-cluster.ts";
+import { OperatedCluster } from "../../../../src/cli/verbs/cluster/operated-cluster.ts";
+import type { Connection } from "../../../../src/cli/verb-world.ts";
+import { serversOf } from "../../../../src/directory/replica/host.ts";
+import { ROOT, SHARD, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { pass } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 
 const ALL = { dryRun: false, onlyGroup: undefined, onStep: (): void => {} };
 const addressOf = (id: number): string => `server-${id}:1`;

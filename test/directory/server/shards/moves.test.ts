@@ -1,11 +1,11 @@
 /** Placing shards on some of the servers, and moving them, in virtual time. */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { ROOT, SHARD, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 async function seven(shards = 1, seed = 0): Promise<VirtualCluster> {
   const cluster = new VirtualCluster({ count: 7, shards, seed });

@@ -1,13 +1,13 @@
 // A node id takes a new data directory: the races between the old and the new process (law 13).
 import { expect, test, vi } from "vitest";
-import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
-import { rebindingsOf } from "../../../src/directory/machine/root/rebinding.ts";
-import { reportsReadiness } from "../../../src/directory/machine/root/state.ts";
-import type { Owner, RegisterRequest } from "../../../src/common/wire/api.ts";
-import { freshId } from "../../kit/virtual/calls.ts";
-import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import { rebindingsOf } from "../../../../src/directory/machine/root/rebinding.ts";
+import { reportsReadiness } from "../../../../src/directory/machine/root/state.ts";
+import type { Owner, RegisterRequest } from "../../../../src/common/wire/api.ts";
+import { freshId } from "../../../kit/virtual/calls.ts";
+import { VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 
 const EXPIRY_MS = 30_000;
 const PASSING = { error: { reason: "NODE_ID_TAKEN", retryAfterMs: 1_000 } };

@@ -1,12 +1,12 @@
 /** Changes to ranges that a split has moved: none fails for that, and none runs twice (law 5). */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { sendGrants } from "../../src/cli/verbs/grant/send-grants.ts";
-import { asCoordinationError } from "../../src/library/client/errors.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { sendGrants } from "../../../../src/cli/verbs/grant/send-grants.ts";
+import { asCoordinationError } from "../../../../src/library/client/errors.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { grantOf, keyspace, splittable } from "./world.ts";
 
 test("the library follows a range over two splits, unless it is told to stay", async () => {

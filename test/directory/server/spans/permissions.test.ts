@@ -1,17 +1,21 @@
 /** An identity that is limited to keyspaces keeps its rights, and gains none, after splits. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import { guardedServices } from "../../src/directory/server/transport/auth/guarded-services.ts";
-import type { Security } from "../../src/directory/server/transport/auth/security.ts";
-import { type CallContext, methodOf, type Unary } from "../../src/common/wire/api-services.ts";
-import { byMethod } from "../../src/common/wire/methods.ts";
-import { clusterWith, join } from "../kit/virtual/calls.ts";
-import { clientOf } from "../kit/virtual/clients.ts";
-import { SHARD, type VirtualCluster } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Client } from "../../../../src/library/client/client.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { guardedServices } from "../../../../src/directory/server/transport/auth/guarded-services.ts";
+import type { Security } from "../../../../src/directory/server/transport/auth/security.ts";
+import {
+  type CallContext,
+  methodOf,
+  type Unary,
+} from "../../../../src/common/wire/api-services.ts";
+import { byMethod } from "../../../../src/common/wire/methods.ts";
+import { clusterWith, join } from "../../../kit/virtual/calls.ts";
+import { clientOf } from "../../../kit/virtual/clients.ts";
+import { SHARD, type VirtualCluster } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { grantOf, keyspace, scanned, splittable } from "./world.ts";
 
 const SILENT = { logger: { info() {} }, recordDenial() {} } as unknown as Security;

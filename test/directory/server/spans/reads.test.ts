@@ -1,11 +1,17 @@
 /** Reads of a keyspace that real splits have spread over several shards. */
 
 import { expect, test } from "vitest";
-import type { Revision } from "../../src/common/base/brands.ts";
-import { concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { expectedOf } from "../../src/library/client/expected-range.ts";
-import { followerAndLeader, LINEARIZABLE, LOCAL, ranges, SETTINGS } from "../kit/virtual/calls.ts";
-import { ROOT, SHARD, WAIT } from "../kit/virtual/cluster.ts";
+import type { Revision } from "../../../../src/common/base/brands.ts";
+import { concatBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import {
+  followerAndLeader,
+  LINEARIZABLE,
+  LOCAL,
+  ranges,
+  SETTINGS,
+} from "../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
 import { KEYS, keyspace, scanned, splittable } from "./world.ts";
 
 /** Of the ranges after splits at e, g and c. */

@@ -1,14 +1,14 @@
 /** Clients cache and watch the top level, and read from the servers of each key's shard. */
 
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { WatchedShardMap } from "../../src/library/client/index.ts";
-import { ok } from "../../src/common/base/result.ts";
-import type { ClusterStatus, ServerStatus } from "../../src/common/wire/api.ts";
-import { join } from "../kit/virtual/calls.ts";
-import { VirtualClients } from "../kit/virtual/clients.ts";
-import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
-import { there } from "../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { WatchedShardMap } from "../../../../src/library/client/index.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import type { ClusterStatus, ServerStatus } from "../../../../src/common/wire/api.ts";
+import { join } from "../../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../../kit/virtual/clients.ts";
+import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { keyspace, PATIENT, splittable } from "./world.ts";
 
 const mapWatches = ({ opened }: VirtualClients) =>

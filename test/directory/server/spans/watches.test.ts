@@ -1,13 +1,13 @@
 /** Watches across shard splits, at servers and routers: no change is lost or repeated (law 21). */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/common/base/brands.ts";
-import { compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Prng } from "../../src/common/base/prng.ts";
-import { ok } from "../../src/common/base/result.ts";
-import { spansOverlap, WHOLE_SPAN } from "../../src/common/base/span.ts";
-import type { Descriptor } from "../../src/common/wire/api.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { compareBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { spansOverlap, WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import type { Descriptor } from "../../../../src/common/wire/api.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { follow, KEYS, keyspace, PATIENT, scanned, splittable } from "./world.ts";
 
 const SEEDS = Array.from({ length: Number(process.env["SPAN_SEEDS"] ?? 4) }, (_, at) => at + 1);

@@ -1,16 +1,16 @@
 /** A virtual cluster whose keyspace can be split, with a direct client and one behind a router. */
 
-import { defined } from "../../src/common/base/assert.ts";
-import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Client } from "../../src/library/client/client.ts";
-import { RangeTable } from "../kit/range-table.ts";
-import type { WatchInput } from "../../src/library/client/requests.ts";
-import type { Descriptor, WatchFrame } from "../../src/common/wire/api.ts";
-import { clusterWith, join } from "../kit/virtual/calls.ts";
-import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
-import { SHARD, type VirtualClusterOptions } from "../kit/virtual/cluster.ts";
-import { pass } from "../kit/virtual/time.ts";
-import { grantItem } from "../kit/values.ts";
+import { defined } from "../../../../src/common/base/assert.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Client } from "../../../../src/library/client/client.ts";
+import { RangeTable } from "../../../kit/range-table.ts";
+import type { WatchInput } from "../../../../src/library/client/requests.ts";
+import type { Descriptor, WatchFrame } from "../../../../src/common/wire/api.ts";
+import { clusterWith, join } from "../../../kit/virtual/calls.ts";
+import { routerOver, VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { pass } from "../../../kit/virtual/time.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 export const keyspace = "demo";
 /** One in each range. All but the first are the start of theirs. */

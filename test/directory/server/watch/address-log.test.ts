@@ -1,12 +1,15 @@
 /** Addresses on the watches of whole servers. */
 
 import { expect, test } from "vitest";
-import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
-import { AddressLog, FRAME_NODES_MAX } from "../../../src/directory/server/groups/address-log.ts";
-import { PROGRESS_MS } from "../../../src/directory/server/features/watch/stream.ts";
-import { clusterWith, grant, join, revisionAt } from "../../kit/virtual/calls.ts";
-import { VirtualClients } from "../../kit/virtual/clients.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
+import type { Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import {
+  AddressLog,
+  FRAME_NODES_MAX,
+} from "../../../../src/directory/server/groups/address-log.ts";
+import { PROGRESS_MS } from "../../../../src/directory/server/features/watch/stream.ts";
+import { clusterWith, grant, join, revisionAt } from "../../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { open, pull } from "./watch-table.ts";
 
 const ASKED = { withAddresses: true };

@@ -1,7 +1,7 @@
 // When watches are told of news: at once, or in the next beat when many are being told.
 import { expect, test } from "vitest";
-import { Beats } from "../../../src/directory/server/groups/beats.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { Beats } from "../../../../src/directory/server/groups/beats.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 
 /** Telling all takes so long. */
 function world(tellingMs: number): { clock: VirtualClock; beats: Beats; toldAtMs: number[] } {

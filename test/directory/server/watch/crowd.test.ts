@@ -4,20 +4,20 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import type { Watched } from "../../../src/directory/fanout/filter.ts";
-import { EventHistory, HISTORY } from "../../../src/directory/fanout/history.ts";
-import type { Feed } from "../../../src/directory/server/features/watch/feed.ts";
-import { Drain } from "../../../src/directory/server/features/watch/news.ts";
-import { watchService } from "../../../src/directory/server/features/watch/stream.ts";
-import { AddressLog } from "../../../src/directory/server/groups/address-log.ts";
-import { Beats } from "../../../src/directory/server/groups/beats.ts";
-import { ReadSlices } from "../../../src/directory/server/groups/read-slices.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import type { Header, RangeRecord } from "../../../src/common/wire/api.ts";
-import { watchRequest } from "../../kit/values.ts";
+import type { GroupId, Revision } from "../../../../src/common/base/brands.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import type { Watched } from "../../../../src/directory/fanout/filter.ts";
+import { EventHistory, HISTORY } from "../../../../src/directory/fanout/history.ts";
+import type { Feed } from "../../../../src/directory/server/features/watch/feed.ts";
+import { Drain } from "../../../../src/directory/server/features/watch/news.ts";
+import { watchService } from "../../../../src/directory/server/features/watch/stream.ts";
+import { AddressLog } from "../../../../src/directory/server/groups/address-log.ts";
+import { Beats } from "../../../../src/directory/server/groups/beats.ts";
+import { ReadSlices } from "../../../../src/directory/server/groups/read-slices.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import type { Header, RangeRecord } from "../../../../src/common/wire/api.ts";
+import { watchRequest } from "../../../kit/values.ts";
 
 const WATCHERS = 300;
 const CHANGES = 400;

@@ -2,9 +2,9 @@
 
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import type { ShardGroup } from "../../../src/directory/server/groups/cluster-groups.ts";
-import { Drain, News } from "../../../src/directory/server/features/watch/news.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { ShardGroup } from "../../../../src/directory/server/groups/cluster-groups.ts";
+import { Drain, News } from "../../../../src/directory/server/features/watch/news.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 
 class CountingDrain extends Drain {
   listeners = 0;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { Drain } from "../../../src/directory/server/features/watch/news.ts";
-import { shardFeeds } from "../../../src/directory/server/features/watch/shard-feed.ts";
-import { watchService } from "../../../src/directory/server/features/watch/stream.ts";
-import { clusterWith } from "../../kit/virtual/calls.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { watchRequest } from "../../kit/values.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Drain } from "../../../../src/directory/server/features/watch/news.ts";
+import { shardFeeds } from "../../../../src/directory/server/features/watch/shard-feed.ts";
+import { watchService } from "../../../../src/directory/server/features/watch/stream.ts";
+import { clusterWith } from "../../../kit/virtual/calls.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { watchRequest } from "../../../kit/values.ts";
 import { pull } from "./watch-table.ts";
 
 test("watches that stall in their snapshots keep a bounded number of records (law 22)", async () => {

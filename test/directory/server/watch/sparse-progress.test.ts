@@ -1,18 +1,18 @@
 // What an idle node costs, and how its renewals check its watch (decision 0090), on virtual time.
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import type { WatchFrame, WatchRequest } from "../../../src/common/wire/api.ts";
-import type { ServerChannel } from "../../../src/library/client/channel.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { Summons } from "../../../src/library/fence/group/summons.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { progressFrame } from "../../client/support.ts";
-import { watchRequest } from "../../kit/values.ts";
-import { electedCluster, join, register } from "../../kit/virtual/calls.ts";
-import { cadastreOf, clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
-import { SHARD, type VirtualClusterOptions, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import type { WatchFrame, WatchRequest } from "../../../../src/common/wire/api.ts";
+import type { ServerChannel } from "../../../../src/library/client/channel.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { Summons } from "../../../../src/library/fence/group/summons.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { progressFrame } from "../../../library/client/support.ts";
+import { watchRequest } from "../../../kit/values.ts";
+import { electedCluster, join, register } from "../../../kit/virtual/calls.ts";
+import { cadastreOf, clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD, type VirtualClusterOptions, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 const NEVER = new Promise<never>(() => {});
 const RENEWAL_MS = 3_334;

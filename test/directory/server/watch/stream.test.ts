@@ -4,11 +4,15 @@
  */
 
 import { expect, test, vi } from "vitest";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { decodeToken, encodeToken, type WatchToken } from "../../../src/directory/fanout/tokens.ts";
-import type { RangeRecord } from "../../../src/common/wire/api.ts";
-import { collectGarbage } from "../../collect-garbage.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import {
+  decodeToken,
+  encodeToken,
+  type WatchToken,
+} from "../../../../src/directory/fanout/tokens.ts";
+import type { RangeRecord } from "../../../../src/common/wire/api.ts";
+import { collectGarbage } from "../../../kit/collect-garbage.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -20,9 +24,9 @@ import {
   ranges,
   revisionAt,
   tiles,
-} from "../../kit/virtual/calls.ts";
-import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+} from "../../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { endOf, open, pull, WatchTable } from "./watch-table.ts";
 
 const LETTERS = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));

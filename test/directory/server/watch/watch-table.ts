@@ -3,17 +3,17 @@
  * and a table of ranges that follows from them. Resumes on another server with its last token.
  */
 
-import { assert, defined } from "../../../src/common/base/assert.ts";
-import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
-import type { Result } from "../../../src/common/base/result.ts";
+import { assert, defined } from "../../../../src/common/base/assert.ts";
+import type { Revision, ServerId } from "../../../../src/common/base/brands.ts";
+import type { Result } from "../../../../src/common/base/result.ts";
 import type {
   RangeRecord,
   Refusal,
   WatchFrame,
   WatchRequest,
-} from "../../../src/common/wire/api.ts";
-import type { VirtualCluster } from "../../kit/virtual/cluster.ts";
-import { watchRequest } from "../../kit/values.ts";
+} from "../../../../src/common/wire/api.ts";
+import type { VirtualCluster } from "../../../kit/virtual/cluster.ts";
+import { watchRequest } from "../../../kit/values.ts";
 
 type Stream = AsyncIterator<Result<WatchFrame, Refusal>>;
 

@@ -1,21 +1,21 @@
 import { expect, test } from "vitest";
-import type { LogIndex, ReplicaId, Term } from "../../../src/common/base/brands.ts";
-import { bytesToHex } from "../../../src/common/base/bytes.ts";
+import type { LogIndex, ReplicaId, Term } from "../../../../src/common/base/brands.ts";
+import { bytesToHex } from "../../../../src/common/base/bytes.ts";
 import {
   Acknowledgements,
   judgeLogs,
   lagOf,
-} from "../../../src/directory/storage/log/acknowledged.ts";
+} from "../../../../src/directory/storage/log/acknowledged.ts";
 import {
   type Acknowledged,
   type AcknowledgedContent,
   createAcknowledged,
   readAcknowledged,
   writeSlot,
-} from "../../../src/directory/storage/log/acknowledged-file.ts";
-import { emptyHardStateRecord, GroupLog } from "../../../src/directory/storage/log/group-log.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { groupOf } from "../../conformance/log-steps.ts";
+} from "../../../../src/directory/storage/log/acknowledged-file.ts";
+import { emptyHardStateRecord, GroupLog } from "../../../../src/directory/storage/log/group-log.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { groupOf } from "../../../kit/conformance/log-steps.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { resealed, storageErrorOf } from "../level-harness.ts";
 

@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { REPLICA_ID_ROUND, type ReplicaId } from "../../../src/common/base/brands.ts";
-import { NO_CONFIGURATION, tombstoneOf } from "../../../src/directory/raft/configuration.ts";
-import { entryOf, groupOf, hardStateOf, stepOf } from "../../conformance/log-steps.ts";
+import { REPLICA_ID_ROUND, type ReplicaId } from "../../../../src/common/base/brands.ts";
+import { NO_CONFIGURATION, tombstoneOf } from "../../../../src/directory/raft/configuration.ts";
+import { entryOf, groupOf, hardStateOf, stepOf } from "../../../kit/conformance/log-steps.ts";
 import { openStore, storageErrorOf, submitAndWait, usedStore } from "../level-harness.ts";
 
 type Step = Parameters<typeof submitAndWait>[1];

@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { type Bytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { DurableStep, SnapshotName } from "../../../src/directory/replica/ports.ts";
-import { inspectDataDir } from "../../../src/directory/storage/data-dir.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { type Bytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { DurableStep, SnapshotName } from "../../../../src/directory/replica/ports.ts";
+import { inspectDataDir } from "../../../../src/directory/storage/data-dir.ts";
 import {
   createLogStore,
   type OpenedLogStore,
   openLogStore,
-} from "../../../src/directory/storage/log/log-store.ts";
-import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+} from "../../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../../src/common/disk/node-files.ts";
 import {
   checkSnapshots,
   SnapshotFiles,
-} from "../../../src/directory/storage/snapshots/snapshot-files.ts";
+} from "../../../../src/directory/storage/snapshots/snapshot-files.ts";
 import {
   describeReplicas,
   entryOf,
@@ -24,7 +24,7 @@ import {
   replicaOf,
   stepOf,
   StoreModel,
-} from "../../conformance/log-steps.ts";
+} from "../../../kit/conformance/log-steps.ts";
 import { type CrashAt, CRASHES, CrashingDisk } from "../crashing-disk.ts";
 import {
   createStore,
@@ -34,7 +34,7 @@ import {
   openStore,
   submitAndWait,
 } from "../level-harness.ts";
-import { withTempDir } from "../../kit/folders.ts";
+import { withTempDir } from "../../../kit/folders.ts";
 
 const REPLICAS = [replicaOf(0), replicaOf(1)];
 const PEER = 2 as ServerId;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/common/base/assert.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { type EntryFacts, EntryRing } from "../../../src/directory/storage/log/entry-ring.ts";
+import { InvariantError } from "../../../../src/common/base/assert.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { type EntryFacts, EntryRing } from "../../../../src/directory/storage/log/entry-ring.ts";
 
 const factsOf = (at: number): EntryFacts => ({
   term: 2 ** 40 + at,

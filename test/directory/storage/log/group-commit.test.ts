@@ -1,15 +1,15 @@
 import { expect, test, vi } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { type Bytes, bytesToHex } from "../../../src/common/base/bytes.ts";
-import type { DurableStep } from "../../../src/directory/replica/ports.ts";
-import { acknowledgedOf } from "../../../src/directory/storage/log/acknowledged.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex } from "../../../../src/common/base/bytes.ts";
+import type { DurableStep } from "../../../../src/directory/replica/ports.ts";
+import { acknowledgedOf } from "../../../../src/directory/storage/log/acknowledged.ts";
 import {
   createAcknowledged,
   readAcknowledged,
-} from "../../../src/directory/storage/log/acknowledged-file.ts";
-import type { StorageError } from "../../../src/common/disk/errors.ts";
-import { LevelLogStore } from "../../../src/directory/storage/log/group-commit.ts";
-import { emptyHardStateRecord, GroupLog } from "../../../src/directory/storage/log/group-log.ts";
+} from "../../../../src/directory/storage/log/acknowledged-file.ts";
+import type { StorageError } from "../../../../src/common/disk/errors.ts";
+import { LevelLogStore } from "../../../../src/directory/storage/log/group-commit.ts";
+import { emptyHardStateRecord, GroupLog } from "../../../../src/directory/storage/log/group-log.ts";
 import {
   ADMISSION_KEY,
   entryKey,
@@ -17,14 +17,14 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../../src/directory/storage/log/keys.ts";
+} from "../../../../src/directory/storage/log/keys.ts";
 import {
   decodeHardState,
   decodeSnapshotPointer,
   decodeStoreHead,
-} from "../../../src/directory/storage/log/records.ts";
-import type { RecoveredGroup } from "../../../src/directory/storage/log/recovery.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+} from "../../../../src/directory/storage/log/records.ts";
+import type { RecoveredGroup } from "../../../../src/directory/storage/log/recovery.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import {
   entryOf,
   groupOf,
@@ -34,8 +34,8 @@ import {
   positionOf,
   replicaOf,
   stepOf,
-} from "../../conformance/log-steps.ts";
-import { nextTurn } from "../../kit/virtual/time.ts";
+} from "../../../kit/conformance/log-steps.ts";
+import { nextTurn } from "../../../kit/virtual/time.ts";
 import { type FakeBatch, FakeDb } from "../fake-db.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { IDENTITY } from "../level-harness.ts";

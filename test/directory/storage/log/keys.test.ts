@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToHex, compareBytes } from "../../../../src/common/base/bytes.ts";
 import {
   ADMISSION_KEY,
   configurationKey,
@@ -11,8 +11,8 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../../src/directory/storage/log/keys.ts";
-import { groupOf, indexOf } from "../../conformance/log-steps.ts";
+} from "../../../../src/directory/storage/log/keys.ts";
+import { groupOf, indexOf } from "../../../kit/conformance/log-steps.ts";
 
 const BIG_GROUP = groupOf(0xfedcba98);
 const BIG_INDEX = indexOf(2 ** 44 - 1);

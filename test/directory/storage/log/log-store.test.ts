@@ -1,4 +1,4 @@
-import { describeLogStore } from "../../conformance/log-store.ts";
+import { describeLogStore } from "../../../kit/conformance/log-store.ts";
 import { makeLevelHarness } from "../level-harness.ts";
 
 describeLogStore("LevelDB", makeLevelHarness);

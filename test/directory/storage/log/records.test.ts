@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { LogTimeMs, ReplicaId, ServerId, Term } from "../../../src/common/base/brands.ts";
-import { type Bytes, bytesToHex } from "../../../src/common/base/bytes.ts";
-import { decodeEntry, encodeEntry } from "../../../src/directory/storage/log/entry-record.ts";
+import type { LogTimeMs, ReplicaId, ServerId, Term } from "../../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex } from "../../../../src/common/base/bytes.ts";
+import { decodeEntry, encodeEntry } from "../../../../src/directory/storage/log/entry-record.ts";
 import {
   decodeAdmission,
   decodeConfiguration,
@@ -19,8 +19,8 @@ import {
   encodeSnapshotPointer,
   encodeStoreHead,
   type HardStateRecord,
-} from "../../../src/directory/storage/log/records.ts";
-import { entryOf, groupOf, hardStateOf, indexOf } from "../../conformance/log-steps.ts";
+} from "../../../../src/directory/storage/log/records.ts";
+import { entryOf, groupOf, hardStateOf, indexOf } from "../../../kit/conformance/log-steps.ts";
 import { resealed } from "../level-harness.ts";
 
 const identity = {

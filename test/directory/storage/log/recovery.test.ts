@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import type { GroupId, LogTimeMs, ServerId } from "../../../src/common/base/brands.ts";
-import { type Bytes, bytesEqual, compareBytes } from "../../../src/common/base/bytes.ts";
-import { CHAIN_START, encodeEntry } from "../../../src/directory/storage/log/entry-record.ts";
-import { LOG_START, type LogPosition } from "../../../src/directory/raft/types.ts";
-import { StorageError } from "../../../src/common/disk/errors.ts";
-import { GroupLog } from "../../../src/directory/storage/log/group-log.ts";
+import type { GroupId, LogTimeMs, ServerId } from "../../../../src/common/base/brands.ts";
+import { type Bytes, bytesEqual, compareBytes } from "../../../../src/common/base/bytes.ts";
+import { CHAIN_START, encodeEntry } from "../../../../src/directory/storage/log/entry-record.ts";
+import { LOG_START, type LogPosition } from "../../../../src/directory/raft/types.ts";
+import { StorageError } from "../../../../src/common/disk/errors.ts";
+import { GroupLog } from "../../../../src/directory/storage/log/group-log.ts";
 import {
   ADMISSION_KEY,
   configurationKey,
@@ -15,8 +15,8 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../../src/directory/storage/log/keys.ts";
-import type { KeyValue } from "../../../src/directory/storage/level-db.ts";
+} from "../../../../src/directory/storage/log/keys.ts";
+import type { KeyValue } from "../../../../src/directory/storage/level-db.ts";
 import {
   encodeAdmission,
   encodeConfiguration,
@@ -26,12 +26,12 @@ import {
   encodeSnapshotPointer,
   encodeStoreHead,
   type HardStateRecord,
-} from "../../../src/directory/storage/log/records.ts";
+} from "../../../../src/directory/storage/log/records.ts";
 import {
   type ExpectedIdentity,
   type RecoveredStore,
   Recovery,
-} from "../../../src/directory/storage/log/recovery.ts";
+} from "../../../../src/directory/storage/log/recovery.ts";
 import {
   entryOf,
   groupOf,
@@ -40,7 +40,7 @@ import {
   pointOf,
   positionOf,
   replicaOf,
-} from "../../conformance/log-steps.ts";
+} from "../../../kit/conformance/log-steps.ts";
 import { EXPECTED, flip, IDENTITY, resealed } from "../level-harness.ts";
 
 type Records = readonly KeyValue[];

@@ -1,8 +1,8 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { DurableStep } from "../../../src/directory/replica/ports.ts";
-import { isDistrust } from "../../../src/common/disk/errors.ts";
+import type { DurableStep } from "../../../../src/directory/replica/ports.ts";
+import { isDistrust } from "../../../../src/common/disk/errors.ts";
 import {
   entryOf,
   hardStateOf,
@@ -11,7 +11,7 @@ import {
   positionOf,
   replicaOf,
   stepOf,
-} from "../../conformance/log-steps.ts";
+} from "../../../kit/conformance/log-steps.ts";
 import {
   copyAtOnce,
   createStore,
@@ -21,7 +21,7 @@ import {
   usedStore,
   withUsedStore,
 } from "../level-harness.ts";
-import { testFolder, withTempDir } from "../../kit/folders.ts";
+import { testFolder, withTempDir } from "../../../kit/folders.ts";
 
 /** After FIRST_STEP: term 1, a vote for 1, entries 1 and 2. */
 const LATER: readonly (readonly [string, Partial<DurableStep>, RegExp])[] = [

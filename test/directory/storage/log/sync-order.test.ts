@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
-import type { Message } from "../../../src/directory/raft/messages.ts";
-import type { Outbound } from "../../../src/directory/raft/output.ts";
-import { type KeyValueStore, openLevelDb } from "../../../src/directory/storage/level-db.ts";
-import { openLogStore } from "../../../src/directory/storage/log/log-store.ts";
-import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
-import { replicaOf } from "../../conformance/log-steps.ts";
-import { nextTurn } from "../../kit/virtual/time.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { bytesToUtf8 } from "../../../../src/common/base/bytes.ts";
+import type { Message } from "../../../../src/directory/raft/messages.ts";
+import type { Outbound } from "../../../../src/directory/raft/output.ts";
+import { type KeyValueStore, openLevelDb } from "../../../../src/directory/storage/level-db.ts";
+import { openLogStore } from "../../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../../src/common/disk/node-files.ts";
+import { replicaOf } from "../../../kit/conformance/log-steps.ts";
+import { nextTurn } from "../../../kit/virtual/time.ts";
 import { CoreHost } from "../core-host.ts";
 import { createStore, EXPECTED, NO_TIMERS } from "../level-harness.ts";
-import { withTempDir } from "../../kit/folders.ts";
+import { withTempDir } from "../../../kit/folders.ts";
 
 const SERVERS = [1, 2, 3];
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../../src/common/base/bytes.ts";
-import { entryKey } from "../../../src/directory/storage/log/keys.ts";
-import { type DeadEntries, Trimmer } from "../../../src/directory/storage/log/trimmer.ts";
-import { groupOf, indexOf } from "../../conformance/log-steps.ts";
-import { nextTurn } from "../../kit/virtual/time.ts";
+import { bytesToHex } from "../../../../src/common/base/bytes.ts";
+import { entryKey } from "../../../../src/directory/storage/log/keys.ts";
+import { type DeadEntries, Trimmer } from "../../../../src/directory/storage/log/trimmer.ts";
+import { groupOf, indexOf } from "../../../kit/conformance/log-steps.ts";
+import { nextTurn } from "../../../kit/virtual/time.ts";
 import { FakeDb } from "../fake-db.ts";
 
 const COMPACTED_BYTES_MIN = 1_000;

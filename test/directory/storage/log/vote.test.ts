@@ -1,14 +1,17 @@
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../../src/common/base/brands.ts";
-import type { RequestVote, RequestVoteReply } from "../../../src/directory/raft/messages.ts";
-import type { Outbound } from "../../../src/directory/raft/output.ts";
-import type { HardState } from "../../../src/directory/raft/types.ts";
-import { type OpenedLogStore, openLogStore } from "../../../src/directory/storage/log/log-store.ts";
-import { hardStateOf, replicaOf } from "../../conformance/log-steps.ts";
+import type { LogIndex, Term } from "../../../../src/common/base/brands.ts";
+import type { RequestVote, RequestVoteReply } from "../../../../src/directory/raft/messages.ts";
+import type { Outbound } from "../../../../src/directory/raft/output.ts";
+import type { HardState } from "../../../../src/directory/raft/types.ts";
+import {
+  type OpenedLogStore,
+  openLogStore,
+} from "../../../../src/directory/storage/log/log-store.ts";
+import { hardStateOf, replicaOf } from "../../../kit/conformance/log-steps.ts";
 import { CoreHost } from "../core-host.ts";
 import { CRASHES, type CrashAt, CrashingDisk } from "../crashing-disk.ts";
 import { createStore, EXPECTED, NO_TIMERS } from "../level-harness.ts";
-import { testFolder, withTempDir } from "../../kit/folders.ts";
+import { testFolder, withTempDir } from "../../../kit/folders.ts";
 
 /** Asks for votes, and waits for the answers. */
 class Voter {

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { RealCluster } from "../../../kit/processes/cluster.ts";
 import { eventually, until, WAIT_MS } from "../../../kit/processes/waiting.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { copyRedisExample, endOf, RedisSite } from "./redis-site.ts";
 
 interface Scene {

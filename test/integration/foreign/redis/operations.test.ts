@@ -9,8 +9,8 @@ import { freshFolder } from "../../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../../kit/processes/cluster.ts";
 import { freePorts } from "../../../kit/processes/ports.ts";
 import { holdFor, quietWindow, until, WAIT_MS } from "../../../kit/processes/waiting.ts";
-import { there } from "../../../there.ts";
-import { Pki } from "../../../tls/pki.ts";
+import { there } from "../../../kit/there.ts";
+import { Pki } from "../../../common/tls/pki.ts";
 import { tlsEnv } from "../node-site.ts";
 import { copyRedisExample, endOf, generate, LEASE_MS, RedisSite } from "./redis-site.ts";
 

@@ -9,7 +9,7 @@ import { outputOf, startProgram } from "../../../kit/processes/child.ts";
 import { freshFolder } from "../../../kit/processes/cleanups.ts";
 import type { RealCluster } from "../../../kit/processes/cluster.ts";
 import { eventually, pace, until, WAIT_MS } from "../../../kit/processes/waiting.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { type Command, type ExampleNode, Site } from "../node-site.ts";
 import { findPython } from "../python.ts";
 

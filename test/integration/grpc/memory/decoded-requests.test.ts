@@ -21,11 +21,11 @@ import {
   SMALL_REQUEST_BYTES,
 } from "../../../../src/directory/server/transport/grpc/decoded-requests.ts";
 import { TICKETS_WITHOUT_ROOM } from "../../../../src/directory/server/transport/grpc/streams/heartbeat-handler.ts";
-import { collectGarbage } from "../../../collect-garbage.ts";
-import { beatOf, valueOf } from "../../../heartbeat/rig.ts";
+import { collectGarbage } from "../../../kit/collect-garbage.ts";
+import { beatOf, valueOf } from "../../../directory/server/heartbeat/rig.ts";
 import { latch } from "../../../kit/virtual/time.ts";
-import { there } from "../../../there.ts";
-import { samplesOf } from "../../../wire/arbitraries/arbitraries.ts";
+import { there } from "../../../kit/there.ts";
+import { samplesOf } from "../../../common/wire/arbitraries/arbitraries.ts";
 import { startHarness, until, WATCH } from "../harness.ts";
 import { rawCall, type RawCall } from "../raw-call.ts";
 

@@ -7,10 +7,10 @@ import { createRequire, syncBuiltinESMExports } from "node:module";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/library/http-client/pool.ts";
-import type { BodySink } from "../../../src/library/http-client/types.ts";
-import { latch, nextTurn } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { Pool } from "../../../../src/library/http-client/pool.ts";
+import type { BodySink } from "../../../../src/library/http-client/types.ts";
+import { latch, nextTurn } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { type Sending, startExchange } from "./exchange.ts";
 
 const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi";

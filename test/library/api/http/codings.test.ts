@@ -5,9 +5,9 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { isDecoded } from "../../../src/library/http/decode.ts";
-import { toWebResponse } from "../../../src/library/http/received.ts";
-import { resultToResponse } from "../../../src/library/http/response.ts";
+import { isDecoded } from "../../../../src/library/http/decode.ts";
+import { toWebResponse } from "../../../../src/library/http/received.ts";
+import { resultToResponse } from "../../../../src/library/http/response.ts";
 
 /** A frame with one raw block of under 256 bytes, because Node 20 has no encoder. */
 function zstd(bytes: Buffer): Buffer {

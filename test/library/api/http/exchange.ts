@@ -1,10 +1,13 @@
 // Sends one request with the library's HTTP client, and collects what its handler is told.
-import { endpointOf } from "../../../src/library/http-client/endpoint.ts";
-import { HttpExchange } from "../../../src/library/http-client/exchange.ts";
-import type { Pool } from "../../../src/library/http-client/pool.ts";
-import type { ResponseHead } from "../../../src/library/http-client/response-head.ts";
-import type { ExchangeHandler, OutgoingRequest } from "../../../src/library/http-client/types.ts";
-import { there } from "../../there.ts";
+import { endpointOf } from "../../../../src/library/http-client/endpoint.ts";
+import { HttpExchange } from "../../../../src/library/http-client/exchange.ts";
+import type { Pool } from "../../../../src/library/http-client/pool.ts";
+import type { ResponseHead } from "../../../../src/library/http-client/response-head.ts";
+import type {
+  ExchangeHandler,
+  OutgoingRequest,
+} from "../../../../src/library/http-client/types.ts";
+import { there } from "../../../kit/there.ts";
 
 export interface Sending extends Partial<OutgoingRequest> {
   readonly nodeId?: string;

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/library/http-client/pool.ts";
-import { ServicePool } from "../../../src/library/proxy/service/service-pool.ts";
-import { nextTurn } from "../../kit/virtual/time.ts";
+import { Pool } from "../../../../src/library/http-client/pool.ts";
+import { ServicePool } from "../../../../src/library/proxy/service/service-pool.ts";
+import { nextTurn } from "../../../kit/virtual/time.ts";
 import { bodyFrom, type Sending } from "./exchange.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */

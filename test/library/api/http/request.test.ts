@@ -3,16 +3,16 @@ import { PassThrough, type Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { collectBody } from "../../../src/library/http/answer.ts";
+import { collectBody } from "../../../../src/library/http/answer.ts";
 import {
   type FetchOptions,
   plainRequest,
   type PreparedRequest,
   prepareRequest,
-} from "../../../src/library/http/prepare.ts";
-import { keyToBytes } from "../../../src/common/base/key.ts";
-import { Rejection } from "../../../src/index.ts";
-import { World } from "../../kit/virtual/world.ts";
+} from "../../../../src/library/http/prepare.ts";
+import { keyToBytes } from "../../../../src/common/base/key.ts";
+import { Rejection } from "../../../../src/index.ts";
+import { World } from "../../../kit/virtual/world.ts";
 
 const readBody = (stream: Readable, bytesMax: number): Promise<Buffer | undefined> =>
   new Promise((resolve, reject) => collectBody(stream, bytesMax, resolve, reject));

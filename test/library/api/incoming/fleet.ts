@@ -1,9 +1,9 @@
 // Nodes on a virtual cluster, which record every early load and what `acquired` got of it.
 import { expect } from "vitest";
-import type { IncomingRange, JoinOptions, KeyspaceOptions } from "../../../src/index.ts";
-import type { OwnedRange, StorageNode } from "../../../src/index.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { IncomingRange, JoinOptions, KeyspaceOptions } from "../../../../src/index.ts";
+import type { OwnedRange, StorageNode } from "../../../../src/index.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 export const LONG = { timeout: 120_000 };
 

@@ -1,7 +1,7 @@
 // No drain, stop or failover waits for `incoming` beyond its limit (laws 50 and 54).
 import { describe, expect, test, vi } from "vitest";
-import type { IncomingRange } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import type { IncomingRange } from "../../../../src/index.ts";
+import { there } from "../../../kit/there.ts";
 import { Fleet, listen, LONG, never } from "./fleet.ts";
 
 const failure = (): Promise<never> => Promise.reject(new Error("no snapshot"));

@@ -1,10 +1,10 @@
 // What `incoming` has loaded reaches `acquired` only for the same span and hand-over (law 54).
 import { describe, expect, test } from "vitest";
-import type { IncomingRange, WorkContext } from "../../../src/index.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { there } from "../../there.ts";
+import type { IncomingRange, WorkContext } from "../../../../src/index.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { there } from "../../../kit/there.ts";
 import { Fleet, listen, LONG, never } from "./fleet.ts";
 
 const RANGES = { kind: "range", partitions: undefined } as const;

@@ -1,10 +1,10 @@
 // Hand-overs go at the application's pace, and stall as few requests as they can (law 40).
 import { expect, test } from "vitest";
-import { SpanQueue } from "../../../src/cli/sidecar/span-queue.ts";
-import { StorageNode } from "../../../src/library/join/storage-node.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { JoinOptions, OwnedRange } from "../../../src/index.ts";
-import { there } from "../../there.ts";
+import { SpanQueue } from "../../../../src/cli/sidecar/span-queue.ts";
+import { StorageNode } from "../../../../src/library/join/storage-node.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import type { JoinOptions, OwnedRange } from "../../../../src/index.ts";
+import { there } from "../../../kit/there.ts";
 import { Application } from "../application.ts";
 
 /** Node "a" with all ranges, and node "b", which notes each range that it loads too early. */

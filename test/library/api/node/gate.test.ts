@@ -1,9 +1,9 @@
 // What `node.run`, and so every wrapper, does around a handler.
 import { expect, test } from "vitest";
-import { type Claim, Rejection, type RequestContext } from "../../../src/index.ts";
-import { positionOf } from "../../../src/common/keys/position.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
+import { type Claim, Rejection, type RequestContext } from "../../../../src/index.ts";
+import { positionOf } from "../../../../src/common/keys/position.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
 
 function counter(): { runs: number; readonly run: () => number } {
   const counted = { runs: 0, run: () => ++counted.runs };

@@ -1,9 +1,9 @@
 // Planned hand-overs as an application sees them (law 40). Leases last 3 s, so every slow handler
 // and flush here outlasts one.
 import { describe, expect, test } from "vitest";
-import { spansOverlap } from "../../../src/common/base/span.ts";
-import type { OwnedRange } from "../../../src/index.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { spansOverlap } from "../../../../src/common/base/span.ts";
+import type { OwnedRange } from "../../../../src/index.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
 import { Application } from "../application.ts";
 
 const ORDER = ["a acquired", "a releasing", "a flushed", "a aborted", "b acquired"];

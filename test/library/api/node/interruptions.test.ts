@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { localError } from "../../../src/library/client/errors.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { localError } from "../../../../src/library/client/errors.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 test("a node that is cut off during a hand-over hears `lost` before its successor acquires", async () => {
   const world = new World();

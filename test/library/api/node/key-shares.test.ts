@@ -1,11 +1,11 @@
 // One key cannot take all the places of a node that serves other keys too.
 import { expect, test } from "vitest";
-import { ok } from "../../../src/common/base/result.ts";
-import { OTHER_KEYS_MS } from "../../../src/library/fence/guard/request-queue.ts";
-import { NodeQueue } from "../../../src/library/node/node-queue.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { OTHER_KEYS_MS } from "../../../../src/library/fence/guard/request-queue.ts";
+import { NodeQueue } from "../../../../src/library/node/node-queue.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
 
 const PLACES = 64;
 /** The first count that is over seven times the places left. */

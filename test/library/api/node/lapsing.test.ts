@@ -1,14 +1,14 @@
 // A node whose answers come too late keeps its leases in the cluster, and can hardly use them.
 import { expect, onTestFinished, test } from "vitest";
-import { Prng } from "../../../src/common/base/prng.ts";
-import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
-import { Lapses } from "../../../src/library/node/life/lapses.ts";
-import { FaultyChannels, PERFECT_CHANNELS } from "../../kit/faults/faulty-channels.ts";
-import { MEMORY_ENDPOINT, MemoryServer } from "../../../src/testing/memory/memory-server.ts";
-import { ProcessClock } from "../../kit/virtual/process-clock.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { clientOf, cadastreOf } from "../../kit/virtual/clients.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import type { SeatEvent } from "../../../../src/library/fence/seat-events.ts";
+import { Lapses } from "../../../../src/library/node/life/lapses.ts";
+import { FaultyChannels, PERFECT_CHANNELS } from "../../../kit/faults/faulty-channels.ts";
+import { MEMORY_ENDPOINT, MemoryServer } from "../../../../src/testing/memory/memory-server.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { clientOf, cadastreOf } from "../../../kit/virtual/clients.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 
 const RANGES = 6;
 const LONG = { timeout: 120_000 };

@@ -6,14 +6,14 @@
 
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { spanContains } from "../../../src/common/base/span.ts";
-import type { OwnedRange, StorageNode } from "../../../src/index.ts";
-import { localError } from "../../../src/library/client/errors.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { byCode } from "../../kit/virtual/nodes.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { spanContains } from "../../../../src/common/base/span.ts";
+import type { OwnedRange, StorageNode } from "../../../../src/index.ts";
+import { localError } from "../../../../src/library/client/errors.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { byCode } from "../../../kit/virtual/nodes.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const KEYS = ["c", "j", "t"];
 const READS = ["early", "late", "never"] as const;

@@ -9,7 +9,7 @@ import {
   type RangeState,
   type Step,
   step,
-} from "../../../src/library/node/ranges/lifecycle.ts";
+} from "../../../../src/library/node/ranges/lifecycle.ts";
 
 const BOTH = [true, false];
 const INPUTS: RangeInput[] = [

@@ -1,14 +1,14 @@
 // Load reports, from the requests that a storage node admits to what the shard's leader tells.
 import { expect, test, vi } from "vitest";
-import { Trend } from "../../../src/directory/balancer/observe/load/trend.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { headroomOf } from "../../../src/common/base/headroom.ts";
-import { NO_USAGE } from "../../../src/common/base/usage.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { StorageNode } from "../../../src/index.ts";
-import type { GetLoadAnswer, ReportLoadRequest } from "../../../src/common/wire/api.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { Trend } from "../../../../src/directory/balancer/observe/load/trend.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { headroomOf } from "../../../../src/common/base/headroom.ts";
+import { NO_USAGE } from "../../../../src/common/base/usage.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import type { StorageNode } from "../../../../src/index.ts";
+import type { GetLoadAnswer, ReportLoadRequest } from "../../../../src/common/wire/api.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 /** 1,000 requests a second to the first range. */
 async function serve(

@@ -10,22 +10,22 @@ import {
   isNodeAddress,
   registeredAddress,
   withoutScheme,
-} from "../../../src/library/request/address.ts";
-import { sendRequest } from "../../../src/library/http/fetch.ts";
-import { prepareRequest } from "../../../src/library/http/prepare.ts";
-import { toRoutedResponse as present } from "../../../src/library/http/received.ts";
-import { httpForwarder } from "../../../src/library/http/forward.ts";
-import { NodeAgent, type NodeAgentParts } from "../../../src/library/http-client/node-agent.ts";
-import { transferAddressesOf } from "../../../src/library/node/moving/transfer-port.ts";
-import { callTarget, type GrpcTarget } from "../../../src/library/routes/routes.ts";
-import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
-import { advertisedAddress } from "../../../src/cli/verbs/sidecar/run.ts";
-import { openLog } from "../../../src/library/observe/log.ts";
-import { VirtualClock } from "../../../src/testing/index.ts";
-import { Publisher } from "../../tls/published.ts";
-import { World } from "../../kit/virtual/world.ts";
+} from "../../../../src/library/request/address.ts";
+import { sendRequest } from "../../../../src/library/http/fetch.ts";
+import { prepareRequest } from "../../../../src/library/http/prepare.ts";
+import { toRoutedResponse as present } from "../../../../src/library/http/received.ts";
+import { httpForwarder } from "../../../../src/library/http/forward.ts";
+import { NodeAgent, type NodeAgentParts } from "../../../../src/library/http-client/node-agent.ts";
+import { transferAddressesOf } from "../../../../src/library/node/moving/transfer-port.ts";
+import { callTarget, type GrpcTarget } from "../../../../src/library/routes/routes.ts";
+import { TlsFiles, type TlsOptions } from "../../../../src/common/tls/tls-files.ts";
+import { advertisedAddress } from "../../../../src/cli/verbs/sidecar/run.ts";
+import { openLog } from "../../../../src/library/observe/log.ts";
+import { VirtualClock } from "../../../../src/testing/index.ts";
+import { Publisher } from "../../../common/tls/published.ts";
+import { World } from "../../../kit/virtual/world.ts";
 import { startExchange } from "../http/exchange.ts";
-import { type CertificateFiles, Pki } from "../../tls/pki.ts";
+import { type CertificateFiles, Pki } from "../../../common/tls/pki.ts";
 
 const [pki, foreign] = [await Pki.create(), await Pki.create()];
 afterAll(() => [pki, foreign].forEach((one) => one.remove()));

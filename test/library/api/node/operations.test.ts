@@ -1,7 +1,7 @@
 // The table of operations levels off, however its ids are reused.
 import { expect, test } from "vitest";
-import { Operations } from "../../../src/library/node/operations.ts";
-import { collectGarbage } from "../../collect-garbage.ts";
+import { Operations } from "../../../../src/library/node/operations.ts";
+import { collectGarbage } from "../../../kit/collect-garbage.ts";
 
 test.each([0, 110_000])("reused ids take no more memory, after %i other writes", (others) => {
   const operations = new Operations({}, { nowMs: () => 0 });

@@ -1,13 +1,13 @@
 // Splits and merges that a node sees only in part, fed to the range tracker as the seat tells them.
 import { expect, test } from "vitest";
-import { Participants } from "../../../src/library/node/ranges/participants.ts";
-import { RangeTable } from "../../../src/library/node/ranges/range-table.ts";
-import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { Span } from "../../../src/common/base/span.ts";
-import type { Hold } from "../../../src/library/fence/leases/hold.ts";
-import type { LeaseEvent } from "../../../src/library/fence/leases/lease-steps.ts";
-import type { OwnedRange } from "../../../src/index.ts";
-import { VirtualClock } from "../../../src/testing/index.ts";
+import { Participants } from "../../../../src/library/node/ranges/participants.ts";
+import { RangeTable } from "../../../../src/library/node/ranges/range-table.ts";
+import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Span } from "../../../../src/common/base/span.ts";
+import type { Hold } from "../../../../src/library/fence/leases/hold.ts";
+import type { LeaseEvent } from "../../../../src/library/fence/leases/lease-steps.ts";
+import type { OwnedRange } from "../../../../src/index.ts";
+import { VirtualClock } from "../../../../src/testing/index.ts";
 
 function spanText({ endKey = EMPTY_BYTES, startKey }: Span): string {
   return `${bytesToUtf8(startKey)}-${bytesToUtf8(endKey)}`;

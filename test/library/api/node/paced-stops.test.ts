@@ -1,12 +1,12 @@
 // A stop is paced like a drain while its successors are slow and it has time (decision 0117).
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { OwnedRange } from "../../../src/library/fence/participant.ts";
-import type { JoinOptions } from "../../../src/library/node/join-options.ts";
-import { StopTime } from "../../../src/library/node/life/stop-time.ts";
-import type { StorageNode } from "../../../src/library/join/storage-node.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import type { OwnedRange } from "../../../../src/library/fence/participant.ts";
+import type { JoinOptions } from "../../../../src/library/node/join-options.ts";
+import { StopTime } from "../../../../src/library/node/life/stop-time.ts";
+import type { StorageNode } from "../../../../src/library/join/storage-node.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 
 const LONG = { timeout: 120_000 };
 const LOAD_MS = 1_000;

@@ -1,10 +1,10 @@
 // Signals, `owns`, `serial`, slow reads and readiness on a storage node.
 import { expect, test } from "vitest";
-import { localError } from "../../../src/library/client/errors.ts";
-import { FIRST_SHARD } from "../../../src/common/base/brands.ts";
-import type { OwnedRange } from "../../../src/index.ts";
-import { defined } from "../../../src/common/base/assert.ts";
-import { World } from "../../kit/virtual/world.ts";
+import { localError } from "../../../../src/library/client/errors.ts";
+import { FIRST_SHARD } from "../../../../src/common/base/brands.ts";
+import type { OwnedRange } from "../../../../src/index.ts";
+import { defined } from "../../../../src/common/base/assert.ts";
+import { World } from "../../../kit/virtual/world.ts";
 import { Application } from "../application.ts";
 
 test.each(["an immediate grant", "a crash", "a split and then a grant"])(

@@ -1,8 +1,8 @@
 // Reads that any copy may answer, from the route cache to the load that the shard's leader holds.
 import { expect, test } from "vitest";
-import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
-import { NO_USAGE } from "../../../src/common/base/usage.ts";
-import { there } from "../../there.ts";
+import { bytesToUtf8 } from "../../../../src/common/base/bytes.ts";
+import { NO_USAGE } from "../../../../src/common/base/usage.ts";
+import { there } from "../../../kit/there.ts";
 import { Application } from "../application.ts";
 
 const BODY = "x".repeat(1_000);

@@ -1,7 +1,7 @@
 // Slow reads from replicas (law 40), through `routes.fetch` and real movers on virtual time.
 import { expect, test, vi } from "vitest";
-import { positionOf } from "../../../src/common/keys/index.ts";
-import type { ForwardTarget, RequestContext } from "../../../src/index.ts";
+import { positionOf } from "../../../../src/common/keys/index.ts";
+import type { ForwardTarget, RequestContext } from "../../../../src/index.ts";
 import { Application } from "../application.ts";
 
 const STALE = { maxStalenessMs: 10_000 };

@@ -1,9 +1,9 @@
 // Calls between `serial` handlers, and the limits on the wait for a key.
 import { expect, test } from "vitest";
-import type { HttpHandler, RouteError } from "../../../src/index.ts";
-import { CHAIN_TURNS_MAX } from "../../../src/library/request/claim.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
+import type { HttpHandler, RouteError } from "../../../../src/index.ts";
+import { CHAIN_TURNS_MAX } from "../../../../src/library/request/claim.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
 
 type Call = () => Promise<string>;
 const SERIAL = { serial: true };

@@ -1,18 +1,18 @@
 // How long a range is closed when it changes hands. Only calls to the cluster take much virtual
 // time here, so a pause counts the round trips in a row, and any timer on the way adds to it.
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { ForwardTarget, KeyspaceOptions, Refusal, Result } from "../../../src/index.ts";
-import { MemoryServer } from "../../../src/testing/memory/memory-server.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import type { ForwardTarget, KeyspaceOptions, Refusal, Result } from "../../../../src/index.ts";
+import { MemoryServer } from "../../../../src/testing/memory/memory-server.ts";
 import {
   type ApiServices,
   type CallContext,
   methodOf,
-} from "../../../src/common/wire/api-services.ts";
-import { byMethod } from "../../../src/common/wire/methods.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/common/wire/api-services.ts";
+import { byMethod } from "../../../../src/common/wire/methods.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 import { Application } from "../application.ts";
 
 const CALL_MS = 10;

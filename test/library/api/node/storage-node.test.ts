@@ -1,14 +1,14 @@
 // Joining, the events of a storage node, and stopping.
 import { expect, test } from "vitest";
-import { bytesToUtf8, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
+import { bytesToUtf8, EMPTY_BYTES } from "../../../../src/common/base/bytes.ts";
 import {
   connect,
   type JoinOptions,
   type OwnedRange,
   type StorageNode,
-} from "../../../src/index.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
+} from "../../../../src/index.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
 
 function spanText({ span }: OwnedRange): string {
   return `${bytesToUtf8(span.startKey)}..${bytesToUtf8(span.endKey ?? EMPTY_BYTES)}`;

@@ -3,10 +3,10 @@ import { expect, onTestFinished, test } from "vitest";
 import {
   certificateProblem,
   transferAddressesOf,
-} from "../../../src/library/node/moving/transfer-port.ts";
-import { checkTransferAddress } from "../../../src/library/replication/grpc/transfer-exposure.ts";
-import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
-import { Pki } from "../../tls/pki.ts";
+} from "../../../../src/library/node/moving/transfer-port.ts";
+import { checkTransferAddress } from "../../../../src/library/replication/grpc/transfer-exposure.ts";
+import { TlsFiles } from "../../../../src/common/tls/tls-files.ts";
+import { Pki } from "../../../common/tls/pki.ts";
 
 const addressesOf = (transferAddress?: string, advertisedTransferAddress?: string) =>
   transferAddressesOf({ id: "a", address: "pod:80", transferAddress, advertisedTransferAddress });

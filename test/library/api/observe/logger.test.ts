@@ -1,9 +1,9 @@
 // The option `logger`, with a real pino logger.
 import { pino } from "pino";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { connect, type KeyspaceOptions, type Logger, Rejection } from "../../../src/index.ts";
-import { StrayWrite } from "../../../src/library/replication/handlers.ts";
-import { World } from "../../kit/virtual/world.ts";
+import { connect, type KeyspaceOptions, type Logger, Rejection } from "../../../../src/index.ts";
+import { StrayWrite } from "../../../../src/library/replication/handlers.ts";
+import { World } from "../../../kit/virtual/world.ts";
 
 async function logged(keyspace: KeyspaceOptions, given?: Logger) {
   const lines: { msg: string }[] = [];

@@ -1,8 +1,8 @@
 // The warning for connections and route caches that are opened again and again.
 import { expect, test } from "vitest";
-import { connect } from "../../../src/index.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { processWarnings } from "../../warnings.ts";
+import { connect } from "../../../../src/index.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { processWarnings } from "../../../kit/warnings.ts";
 
 test("route caches that pile up give one warning, and closed ones give none", async () => {
   const { world } = await World.withNode();

@@ -2,15 +2,15 @@
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { expect, test, vi } from "vitest";
-import { compareBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { spanContains } from "../../../src/common/base/span.ts";
-import { distinctLength, keyStart } from "../../../src/library/fence/load/secret-keys.ts";
-import { proxiedSecretCheck, routedSecretCheck } from "../../../src/library/http/key-origin.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { MoverWorld, textOf } from "../../mover/world.ts";
-import { there } from "../../there.ts";
+import { compareBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { spanContains } from "../../../../src/common/base/span.ts";
+import { distinctLength, keyStart } from "../../../../src/library/fence/load/secret-keys.ts";
+import { proxiedSecretCheck, routedSecretCheck } from "../../../../src/library/http/key-origin.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { MoverWorld, textOf } from "../../replication/world.ts";
+import { there } from "../../../kit/there.ts";
 import { registerSdk } from "./sdk.ts";
 
 const keyspace = "kv";

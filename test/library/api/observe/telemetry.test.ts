@@ -2,8 +2,8 @@
 import { propagation, trace } from "@opentelemetry/api";
 import { SimpleSpanProcessor } from "@opentelemetry/sdk-trace";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Rejection } from "../../../src/index.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
+import { Rejection } from "../../../../src/index.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
 import { activeSpanId, registerSdk } from "./sdk.ts";
 
 test("handlers that wait for their turn each run in the trace of their own caller", async () => {

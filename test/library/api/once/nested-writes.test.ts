@@ -1,10 +1,10 @@
 // The writes that a handler starts take effect once, however often the handler runs.
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
-import { Rejection, type RequestContext, type RouteError } from "../../../src/index.ts";
-import { RunningHandler } from "../../../src/library/request/running-handler.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
+import { Rejection, type RequestContext, type RouteError } from "../../../../src/index.ts";
+import { RunningHandler } from "../../../../src/library/request/running-handler.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
 import { fleet, send } from "../proxy/fleet.ts";
 
 const POST = { method: "POST" };

@@ -1,11 +1,11 @@
 // Which repeats an owner runs (law 56), and that a chosen operation id stands for one body.
 import { Metadata } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import type { HttpOptions, RouteError } from "../../../src/index.ts";
-import { claimToHeaders } from "../../../src/library/request/claim.ts";
+import type { HttpOptions, RouteError } from "../../../../src/index.ts";
+import { claimToHeaders } from "../../../../src/library/request/claim.ts";
 import { Application } from "../application.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
 
 const caught = (error: RouteError) => error;
 

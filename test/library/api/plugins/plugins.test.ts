@@ -2,7 +2,7 @@
 import type { Server } from "node:http";
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
-import type { StorageNode } from "../../../src/index.ts";
+import type { StorageNode } from "../../../../src/index.ts";
 import { listen, OPTIONS, realWorld, send, webSocket } from "../proxy/fleet.ts";
 import {
   expressWithPlugins,

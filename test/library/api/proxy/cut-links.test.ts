@@ -2,14 +2,14 @@
 import { createServer, request } from "node:http";
 import { Duplex } from "node:stream";
 import { expect, test, vi } from "vitest";
-import { Prng } from "../../../src/common/base/prng.ts";
-import type { Cadastre, ProxyControls, Routes } from "../../../src/index.ts";
-import { endpointOf } from "../../../src/library/http-client/endpoint.ts";
-import type { NodeAgent } from "../../../src/library/http-client/node-agent.ts";
-import type { Dial } from "../../../src/library/http-client/types.ts";
-import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
-import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import type { Cadastre, ProxyControls, Routes } from "../../../../src/index.ts";
+import { endpointOf } from "../../../../src/library/http-client/endpoint.ts";
+import type { NodeAgent } from "../../../../src/library/http-client/node-agent.ts";
+import type { Dial } from "../../../../src/library/http-client/types.ts";
+import { MemoryHttp } from "../../../../src/testing/memory/memory-http.ts";
+import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const OPTIONS = { keyspace: "kv", key: "/t/:key" };
 const FAULTS = ["silent", "refused"] as const;

@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import type { Writable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
-import type { Admission } from "../../../src/library/fence/index.ts";
-import type { StorageNode } from "../../../src/index.ts";
-import { latch } from "../../kit/virtual/time.ts";
+import type { Admission } from "../../../../src/library/fence/index.ts";
+import type { StorageNode } from "../../../../src/index.ts";
+import { latch } from "../../../kit/virtual/time.ts";
 import { FACES, fleet, type Handler, open, PATHS, send } from "./fleet.ts";
 
 const UNKNOWN = { status: 502, headers: { "cadastre-outcome": "unknown" } };

@@ -6,11 +6,11 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { NodeAgent } from "../../../src/library/http-client/node-agent.ts";
-import { ProxyRequest } from "../../../src/library/proxy/upgrade.ts";
-import type { KeyspaceOptions, Middleware, ProxyOptions } from "../../../src/index.ts";
-import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
-import { LEASE_MS } from "../../kit/virtual/world.ts";
+import { NodeAgent } from "../../../../src/library/http-client/node-agent.ts";
+import { ProxyRequest } from "../../../../src/library/proxy/upgrade.ts";
+import type { KeyspaceOptions, Middleware, ProxyOptions } from "../../../../src/index.ts";
+import { MemoryHttp } from "../../../../src/testing/memory/memory-http.ts";
+import { LEASE_MS } from "../../../kit/virtual/world.ts";
 import { Application } from "../application.ts";
 
 export type Handler = (

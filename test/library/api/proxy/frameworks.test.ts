@@ -3,9 +3,9 @@ import http from "node:http";
 import express from "express";
 import { fastify, type FastifyReply } from "fastify";
 import { expect, test } from "vitest";
-import type { StorageNode } from "../../../src/index.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { World } from "../../kit/virtual/world.ts";
+import type { StorageNode } from "../../../../src/index.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { World } from "../../../kit/virtual/world.ts";
 import { fleet, listen, OPTIONS, realWorld, send } from "./fleet.ts";
 
 const POST = { method: "POST", headers: { "content-type": "application/json" }, body: '{"n":1}' };

@@ -3,11 +3,11 @@ import http from "node:http";
 import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
-import { openCallsOf } from "../../../src/library/proxy/listeners.ts";
-import type { ProxyListener } from "../../../src/index.ts";
-import { IN_FLIGHT_MAX } from "../../../src/library/fence/guard/request-queue.ts";
-import { eventually } from "../../sidecar/support.ts";
-import { there } from "../../there.ts";
+import { openCallsOf } from "../../../../src/library/proxy/listeners.ts";
+import type { ProxyListener } from "../../../../src/index.ts";
+import { IN_FLIGHT_MAX } from "../../../../src/library/fence/guard/request-queue.ts";
+import { eventually } from "../../../cli/sidecar/support.ts";
+import { there } from "../../../kit/there.ts";
 import {
   FACES,
   fleet,

@@ -1,7 +1,7 @@
 // A request for a range that was granted to a node of another service.
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import type { Middleware } from "../../../src/index.ts";
+import type { Middleware } from "../../../../src/index.ts";
 import { FACES, fleet, listen, send } from "./fleet.ts";
 
 const CASES = FACES.flatMap((face) => ["/t/:key", "/hello/:key"].map((key) => ({ face, key })));

@@ -4,9 +4,9 @@ import http from "node:http";
 import https from "node:https";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { latch } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
-import { Pki } from "../../tls/pki.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
+import { Pki } from "../../../common/tls/pki.ts";
 import { fleet, type Handler, listen, open, OPTIONS, PATHS, realWorld, send } from "./fleet.ts";
 
 const REPEATABLE = { repeatable: true };

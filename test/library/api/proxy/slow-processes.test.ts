@@ -1,9 +1,9 @@
 // Writes that cannot be repeated, while a hand-over meets a slow owner or a paused proxy.
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/library/http-client/pool.ts";
-import { HELD_HEADER } from "../../../src/library/proxy/headers.ts";
-import { there } from "../../there.ts";
+import { Pool } from "../../../../src/library/http-client/pool.ts";
+import { HELD_HEADER } from "../../../../src/library/proxy/headers.ts";
+import { there } from "../../../kit/there.ts";
 import { FACES, fleet, send } from "./fleet.ts";
 
 const POST = { method: "POST", body: "x" };

@@ -5,10 +5,10 @@ import { text } from "node:stream/consumers";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Sender, WebSocketServer } from "ws";
-import { FrameScanner } from "../../../src/library/proxy/websocket/frames.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { StorageNode } from "../../../src/index.ts";
-import type { World } from "../../kit/virtual/world.ts";
+import { FrameScanner } from "../../../../src/library/proxy/websocket/frames.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import type { StorageNode } from "../../../../src/index.ts";
+import type { World } from "../../../kit/virtual/world.ts";
 import {
   FACES,
   fleet,

@@ -7,8 +7,8 @@ import { WebSocketServer } from "ws";
 import {
   REPLAY_TOTAL_BYTES_MAX,
   ReplayBody,
-} from "../../../src/library/proxy/caller/replay-body.ts";
-import { World } from "../../kit/virtual/world.ts";
+} from "../../../../src/library/proxy/caller/replay-body.ts";
+import { World } from "../../../kit/virtual/world.ts";
 import { FACES, fleet, OPTIONS, send, webSocket } from "./fleet.ts";
 
 describe.each(FACES)("%s", (face) => {

@@ -1,34 +1,34 @@
 /** Concurrent grants share a call, and each keeps its own request id, deadline and outcome. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { failed, type Result } from "../../../src/common/base/result.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { failed, type Result } from "../../../../src/common/base/result.ts";
 import type {
   GrantAnswer,
   GrantEachAnswer,
   GrantEachRequest,
-} from "../../../src/common/wire/api.ts";
-import type { CallContext, Unary } from "../../../src/common/wire/api-services.ts";
-import { encodeExactly } from "../../../src/common/wire/exact-request.ts";
-import { METHODS } from "../../../src/common/wire/methods.ts";
-import { refusal } from "../../../src/common/wire/refusal.ts";
-import type { MethodRow } from "../../../src/common/wire/rpc.ts";
+} from "../../../../src/common/wire/api.ts";
+import type { CallContext, Unary } from "../../../../src/common/wire/api-services.ts";
+import { encodeExactly } from "../../../../src/common/wire/exact-request.ts";
+import { METHODS } from "../../../../src/common/wire/methods.ts";
+import { refusal } from "../../../../src/common/wire/refusal.ts";
+import type { MethodRow } from "../../../../src/common/wire/rpc.ts";
 import {
   BATCH_GRANTS_MAX,
   BATCH_GRANTS_MIN,
   CROWDED_GRANTS,
   HOLD_MS,
-} from "../../../src/library/client/calls/grant-batches.ts";
-import type { ServerChannel } from "../../../src/library/client/channel.ts";
-import type { CoordinationError } from "../../../src/library/client/errors.ts";
-import { grantItem } from "../../kit/values.ts";
-import { clusterWith, join } from "../../kit/virtual/calls.ts";
-import { clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
-import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
-import { pass } from "../../kit/virtual/time.ts";
-import { keyspace, scanned } from "../../spans/world.ts";
-import { there } from "../../there.ts";
+} from "../../../../src/library/client/calls/grant-batches.ts";
+import type { ServerChannel } from "../../../../src/library/client/channel.ts";
+import type { CoordinationError } from "../../../../src/library/client/errors.ts";
+import { grantItem } from "../../../kit/values.ts";
+import { clusterWith, join } from "../../../kit/virtual/calls.ts";
+import { clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { pass } from "../../../kit/virtual/time.ts";
+import { keyspace, scanned } from "../../../directory/server/spans/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const keyOf = (at: number) => String(1_000 + at);
 

@@ -2,16 +2,16 @@
 
 import { EventEmitter } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ok } from "../../../src/common/base/result.ts";
+import { ok } from "../../../../src/common/base/result.ts";
 import {
   BURSTS,
   MutationPipeline,
   RENEWALS,
-} from "../../../src/library/client/grpc/mutation-pipeline.ts";
+} from "../../../../src/library/client/grpc/mutation-pipeline.ts";
 import {
   MUTATION_STREAM,
   type StreamedCall,
-} from "../../../src/common/wire/streams/mutation-stream.ts";
+} from "../../../../src/common/wire/streams/mutation-stream.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] }));
 afterEach(() => void vi.useRealTimers());

@@ -1,6 +1,6 @@
 // Route cache failures that must neither spread to other operations nor hide their cause.
 import { expect, test } from "vitest";
-import type { RouteError } from "../../../src/library/client/index.ts";
+import type { RouteError } from "../../../../src/library/client/index.ts";
 import {
   coldBench,
   LEFT,

@@ -1,9 +1,9 @@
 // Operations through a route cache: hints, shared look-ups, budgets, dead owners, errors.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { failed } from "../../../src/common/base/result.ts";
-import type { RouteCache, Routed, RouteError } from "../../../src/library/client/index.ts";
-import { ATTEMPTS_PER_TURN } from "../../../src/library/client/routing/turn-quota.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { failed } from "../../../../src/common/base/result.ts";
+import type { RouteCache, Routed, RouteError } from "../../../../src/library/client/index.ts";
+import { ATTEMPTS_PER_TURN } from "../../../../src/library/client/routing/turn-quota.ts";
 import { record, refusal } from "../support.ts";
 import {
   coldBench,

@@ -1,8 +1,8 @@
 // What a cache does unasked: its watch, addresses, refreshes, and the map that it leaves behind.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import { positionOf } from "../../../src/common/keys/position.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import { positionOf } from "../../../../src/common/keys/position.ts";
 import { errorOf, refusal, snapshotFrame, span, token } from "../support.ts";
 import {
   coldBench,

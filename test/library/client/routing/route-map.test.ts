@@ -1,6 +1,6 @@
 // The packed map against plain models, and its saved form.
 import { expect, test } from "vitest";
-import type { Revision } from "../../../src/common/base/brands.ts";
+import type { Revision } from "../../../../src/common/base/brands.ts";
 import {
   bytesToHex,
   bytesToUtf8,
@@ -9,17 +9,17 @@ import {
   EMPTY_BYTES,
   floorOfBytes,
   utf8ToBytes,
-} from "../../../src/common/base/bytes.ts";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { keyAt } from "../../../src/library/client/routing/map/block.ts";
-import { RouteMap } from "../../../src/library/client/routing/map/route-map.ts";
+} from "../../../../src/common/base/bytes.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { keyAt } from "../../../../src/library/client/routing/map/block.ts";
+import { RouteMap } from "../../../../src/library/client/routing/map/route-map.ts";
 import {
   bytesToSavedMap,
   savedMapToParts,
-} from "../../../src/library/client/routing/map/saved-map.ts";
-import { SLOT_ROWS } from "../../../src/library/client/routing/map/slots.ts";
-import { SpanIndex } from "../../../src/library/client/routing/map/span-index.ts";
-import type { Descriptor, NodeAddresses } from "../../../src/common/wire/api.ts";
+} from "../../../../src/library/client/routing/map/saved-map.ts";
+import { SLOT_ROWS } from "../../../../src/library/client/routing/map/slots.ts";
+import { SpanIndex } from "../../../../src/library/client/routing/map/span-index.ts";
+import type { Descriptor, NodeAddresses } from "../../../../src/common/wire/api.ts";
 import { record } from "../support.ts";
 
 const KEYS = 45_000;

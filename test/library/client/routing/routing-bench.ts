@@ -1,8 +1,8 @@
 // Real clients and caches on virtual time, between a directory and storage nodes that are played.
-import type { Revision } from "../../../src/common/base/brands.ts";
-import { type Bytes, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import { spanContains, spansOverlap } from "../../../src/common/base/span.ts";
+import type { Revision } from "../../../../src/common/base/brands.ts";
+import { type Bytes, concatBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import { spanContains, spansOverlap } from "../../../../src/common/base/span.ts";
 import type {
   Destination,
   MapStore,
@@ -14,10 +14,10 @@ import type {
   RouteOptions,
   Send,
   Signal,
-} from "../../../src/library/client/index.ts";
-import { Waker } from "../../../src/library/client/wait.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-import type { Reason } from "../../../src/common/wire/errors.ts";
+} from "../../../../src/library/client/index.ts";
+import { Waker } from "../../../../src/library/client/wait.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
+import type { Reason } from "../../../../src/common/wire/errors.ts";
 import {
   type Answer,
   change,
@@ -32,7 +32,7 @@ import {
   snapshotFrame,
   status,
 } from "../support.ts";
-import { finish, pass } from "../../kit/virtual/time.ts";
+import { finish, pass } from "../../../kit/virtual/time.ts";
 
 export const LEASE_MS = 9_000;
 export const LEFT = { id: "r1", end: "m", epoch: 10, node: "n1" };

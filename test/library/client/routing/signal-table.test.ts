@@ -1,8 +1,8 @@
 // The contract's table, whole: every signal, in every state of the cache, with the directory up and
 // down. Node n1 gives the signal for ever; when it is first called, its range goes to n2.
 import { describe, expect, test } from "vitest";
-import { type RouteCache, RouteError, type Signal } from "../../../src/library/client/index.ts";
-import { REASON_NAMES } from "../../../src/common/wire/errors.ts";
+import { type RouteCache, RouteError, type Signal } from "../../../../src/library/client/index.ts";
+import { REASON_NAMES } from "../../../../src/common/wire/errors.ts";
 import { record, span } from "../support.ts";
 import {
   coldBench,

@@ -1,7 +1,7 @@
 // Owners that are slow, frozen or unreachable, which a client has to tell apart (laws 39 and 40).
 import { expect, test } from "vitest";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import type { Send } from "../../../src/library/client/index.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import type { Send } from "../../../../src/library/client/index.ts";
 import {
   LEASE_MS,
   LEFT,

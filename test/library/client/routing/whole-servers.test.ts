@@ -1,15 +1,15 @@
 // Caches before whole servers, whose map is changed in every way there is: what a watch has built,
 // and what refreshes have, must be what the directory answers.
 import { expect, test } from "vitest";
-import { Prng } from "../../../src/common/base/prng.ts";
-import { asCoordinationError } from "../../../src/library/client/errors.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { type Client, ok } from "../../../src/library/client/index.ts";
-import type { Owner } from "../../../src/common/wire/api.ts";
-import { clusterWith, grantOf, register } from "../../kit/virtual/calls.ts";
-import { VirtualClients } from "../../kit/virtual/clients.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
-import { grantItem } from "../../kit/values.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { asCoordinationError } from "../../../../src/library/client/errors.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { type Client, ok } from "../../../../src/library/client/index.ts";
+import type { Owner } from "../../../../src/common/wire/api.ts";
+import { clusterWith, grantOf, register } from "../../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../../kit/virtual/clients.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 const keyspace = "demo";
 const KEYS = Array.from({ length: 12 }, (_, at) => Uint8Array.of(97 + at));

@@ -1,11 +1,11 @@
 // A hold keeps its record in little memory, and gives all of it back.
 import { getHeapStatistics } from "node:v8";
 import { expect, test } from "vitest";
-import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
-import type { RangeRecord } from "../../../src/common/wire/api.ts";
+import { EpochMap } from "../../../../src/library/fence/epochs/epoch-map.ts";
+import type { RangeRecord } from "../../../../src/common/wire/api.ts";
 import { change, changesFrame, snapshotFrame } from "../../client/support.ts";
-import { collectGarbage } from "../../collect-garbage.ts";
-import { there } from "../../there.ts";
+import { collectGarbage } from "../../../kit/collect-garbage.ts";
+import { there } from "../../../kit/there.ts";
 import { Bench, epoch, ms, ours, renewAnswer, revision } from "../support.ts";
 
 const key = (at: number): string => String(10_000_000 + at);

@@ -1,6 +1,6 @@
 // What is given up while splits and merges are under way (laws 6, 12, 17, 24).
 import { expect, test } from "vitest";
-import type { RangeChange, RangeRecord } from "../../../src/common/wire/api.ts";
+import type { RangeChange, RangeRecord } from "../../../../src/common/wire/api.ts";
 import { changesFrame, snapshotFrame, span } from "../../client/support.ts";
 import { Bench, durations, holdChange, ms, ours, renewAnswer } from "../support.ts";
 

@@ -1,9 +1,9 @@
 // The states of a hold: the whole table of states and events, and the arithmetic of deadlines.
 import { expect, test } from "vitest";
-import { GUARD_MS } from "../../../src/common/base/time/lease-timing.ts";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
-import { type HoldKind, isServable } from "../../../src/library/fence/leases/hold.ts";
-import type { LeaseEvent, LeaseInput } from "../../../src/library/fence/leases/lease-steps.ts";
+import { GUARD_MS } from "../../../../src/common/base/time/lease-timing.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
+import { type HoldKind, isServable } from "../../../../src/library/fence/leases/hold.ts";
+import type { LeaseEvent, LeaseInput } from "../../../../src/library/fence/leases/lease-steps.ts";
 import { change, changesFrame, snapshotFrame } from "../../client/support.ts";
 import {
   Bench,

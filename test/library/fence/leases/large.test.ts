@@ -1,14 +1,14 @@
 // A keeper with many ranges: a renewal touches none of them, and large changes go in slices during
 // which the guard's view of each range stays exact.
 import { expect, test } from "vitest";
-import { type Hold, isServable } from "../../../src/library/fence/leases/hold.ts";
+import { type Hold, isServable } from "../../../../src/library/fence/leases/hold.ts";
 import type {
   LeaseEvent,
   TimelessLeaseInput,
-} from "../../../src/library/fence/leases/lease-steps.ts";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
+} from "../../../../src/library/fence/leases/lease-steps.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
 import { change, changesFrame, record, snapshotFrame } from "../../client/support.ts";
-import { there } from "../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { Bench, extendedIds, ms, ours, renewAnswer } from "../support.ts";
 
 const COUNT = 20_000;

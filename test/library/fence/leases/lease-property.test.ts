@@ -3,10 +3,10 @@
 // an extension that the service did not make.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { CLOCK_RATE_ERROR } from "../../../src/common/base/time/lease-timing.ts";
-import { type AskedRange, isHolding } from "../../../src/library/fence/leases/hold.ts";
-import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
-import type { RangeEpoch, RenewAnswer } from "../../../src/common/wire/api.ts";
+import { CLOCK_RATE_ERROR } from "../../../../src/common/base/time/lease-timing.ts";
+import { type AskedRange, isHolding } from "../../../../src/library/fence/leases/hold.ts";
+import type { SentRenewal } from "../../../../src/library/fence/leases/lease-steps.ts";
+import type { RangeEpoch, RenewAnswer } from "../../../../src/common/wire/api.ts";
 import { ServiceModel } from "../service-model.ts";
 import { Bench, extendedIds, ms, revision } from "../support.ts";
 

@@ -1,11 +1,11 @@
 // The lease keeper: what a renewal's answer extends, what it may not, and what takes away.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
-import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
-import { exceptBytes } from "../../../src/directory/server/features/leases/renewal-batcher.ts";
-import type { HoldChange } from "../../../src/common/wire/api.ts";
-import { BULK_BYTES_MAX } from "../../../src/common/wire/limits.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
+import type { SentRenewal } from "../../../../src/library/fence/leases/lease-steps.ts";
+import { exceptBytes } from "../../../../src/directory/server/features/leases/renewal-batcher.ts";
+import type { HoldChange } from "../../../../src/common/wire/api.ts";
+import { BULK_BYTES_MAX } from "../../../../src/common/wire/limits.ts";
 import {
   change,
   changesFrame,

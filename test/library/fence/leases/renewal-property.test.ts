@@ -2,10 +2,10 @@
 // excepted and given successors while frames and answers arrive late, twice, or as snapshots.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { spansOverlap } from "../../../src/common/base/span.ts";
-import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import { spansOverlap } from "../../../../src/common/base/span.ts";
+import type { SentRenewal } from "../../../../src/library/fence/leases/lease-steps.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import { changesFrame, record, snapshotFrame, span } from "../../client/support.ts";
 import { Bench, holdChange, ms, renewAnswer } from "../support.ts";
 

@@ -1,8 +1,8 @@
 // Law 8 by itself: the view that was sent, the changes in the answer, and what follows from them.
 import { expect, test } from "vitest";
-import type { LeaseEvent, SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
-import type { HoldChange, KeyspaceSpan, RangeRecord } from "../../../src/common/wire/api.ts";
+import type { LeaseEvent, SentRenewal } from "../../../../src/library/fence/leases/lease-steps.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
+import type { HoldChange, KeyspaceSpan, RangeRecord } from "../../../../src/common/wire/api.ts";
 import { snapshotFrame, span } from "../../client/support.ts";
 import { Bench, extendedIds, holdChange, ms, ours, renewAnswer, revision } from "../support.ts";
 

@@ -1,7 +1,7 @@
 // Splits and merges as holds follow them (laws 8, 15, 24).
 import { expect, test } from "vitest";
-import type { LeaseEvent } from "../../../src/library/fence/leases/lease-steps.ts";
-import type { HoldChange, RangeChange, RangeRecord } from "../../../src/common/wire/api.ts";
+import type { LeaseEvent } from "../../../../src/library/fence/leases/lease-steps.ts";
+import type { HoldChange, RangeChange, RangeRecord } from "../../../../src/common/wire/api.ts";
 import { changesFrame, type RecordFields, snapshotFrame, span } from "../../client/support.ts";
 import { Bench, durations, epoch, holdChange, ms, ours, renewAnswer } from "../support.ts";
 

@@ -1,6 +1,6 @@
 // What is under way under one hold (law 12).
 import { expect, test } from "vitest";
-import { HoldWork } from "../../../src/library/fence/leases/work.ts";
+import { HoldWork } from "../../../../src/library/fence/leases/work.ts";
 
 test("work is counted until it has ended", () => {
   const work = new HoldWork();

@@ -1,7 +1,7 @@
 // What an owner's leases are counted by when its machine was suspended (law 18).
 import { expect, test } from "vitest";
-import { GUARD_MS } from "../../../src/common/base/time/lease-timing.ts";
-import { OwnerClock } from "../../../src/library/fence/process/owner-clock.ts";
+import { GUARD_MS } from "../../../../src/common/base/time/lease-timing.ts";
+import { OwnerClock } from "../../../../src/library/fence/process/owner-clock.ts";
 import { ms } from "../support.ts";
 
 /** Three clocks of one machine, in step until something happens to them. */

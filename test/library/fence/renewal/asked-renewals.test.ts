@@ -1,7 +1,7 @@
 // A process has one range renewed now, and learns what became of that range (laws 8 and 10).
 import { expect, test } from "vitest";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
-import type { RenewRequest } from "../../../src/common/wire/api.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
+import type { RenewRequest } from "../../../../src/common/wire/api.ts";
 import { errorOf } from "../../client/support.ts";
 import { ADDRESSES, holding } from "../fake-directory.ts";
 import { LEASE_MS } from "../service-model.ts";

@@ -1,12 +1,12 @@
 // The holder's side of renewals that another thread sends.
 import { expect, test } from "vitest";
-import { AskedRenewals } from "../../../src/library/fence/renewal/session.ts";
-import { RemoteSender } from "../../../src/library/fence/renewal/remote-sender.ts";
-import type { RenewalAsk } from "../../../src/library/fence/renewal/renewal-stand-in.ts";
-import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
-import { localRefusal } from "../../../src/library/client/errors.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
-import { KNOWN_PAIRS_MAX } from "../../../src/common/wire/limits.ts";
+import { AskedRenewals } from "../../../../src/library/fence/renewal/session.ts";
+import { RemoteSender } from "../../../../src/library/fence/renewal/remote-sender.ts";
+import type { RenewalAsk } from "../../../../src/library/fence/renewal/renewal-stand-in.ts";
+import type { SentRenewal } from "../../../../src/library/fence/leases/lease-steps.ts";
+import { localRefusal } from "../../../../src/library/client/errors.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+import { KNOWN_PAIRS_MAX } from "../../../../src/common/wire/limits.ts";
 import { GROUP, ms, OWNER, renewAnswer, revision } from "../support.ts";
 
 const LIMITS = { deadlineMs: 1_000, attemptMs: 333, intervalMs: 1_000, patienceMs: 1_500 };

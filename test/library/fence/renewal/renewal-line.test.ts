@@ -1,11 +1,11 @@
 // Renewals in a line: what each names of those before it (law 13).
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { RenewalLine } from "../../../src/library/fence/renewal/renewal-sender.ts";
-import type { SentRenewal } from "../../../src/library/fence/leases/lease-steps.ts";
-import { judgePair } from "../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { RenewalPair } from "../../../src/common/wire/api.ts";
-import { KNOWN_PAIRS_MAX } from "../../../src/common/wire/limits.ts";
+import { RenewalLine } from "../../../../src/library/fence/renewal/renewal-sender.ts";
+import type { SentRenewal } from "../../../../src/library/fence/leases/lease-steps.ts";
+import { judgePair } from "../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { RenewalPair } from "../../../../src/common/wire/api.ts";
+import { KNOWN_PAIRS_MAX } from "../../../../src/common/wire/limits.ts";
 import { ms, revision } from "../support.ts";
 
 function sentAt(firstSentMs: number): SentRenewal {

@@ -1,15 +1,15 @@
 // The thread that renews, on virtual time: what the holder asks for is sent, and a holder that is
 // late is stood in for, as long as its patience says.
 import { expect, test } from "vitest";
-import { CoordinationError, localRefusal } from "../../../src/library/client/errors.ts";
-import type { FailedRenewal } from "../../../src/library/fence/renewal/renewal-sender.ts";
+import { CoordinationError, localRefusal } from "../../../../src/library/client/errors.ts";
+import type { FailedRenewal } from "../../../../src/library/fence/renewal/renewal-sender.ts";
 import {
   type RenewalAsk,
   RenewalStandIn,
   type RenewalWord,
   type StandInRenewal,
-} from "../../../src/library/fence/renewal/renewal-stand-in.ts";
-import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+} from "../../../../src/library/fence/renewal/renewal-stand-in.ts";
+import { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 import { renewAnswer, revision } from "../support.ts";
 
 const INTERVAL_MS = 1_000;

@@ -1,9 +1,9 @@
 // A seat whose renewals another thread sends: a busy process keeps its leases, and one that hangs
 // loses them. "Busy" is a process clock that is paused: nothing comes to the seat meanwhile.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type { Seat } from "../../../src/library/fence/seat.ts";
-import { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Seat } from "../../../../src/library/fence/seat.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { FakeDirectory, holding } from "../fake-directory.ts";
 import { threadOf } from "../fake-thread.ts";
 import { LEASE_MS } from "../service-model.ts";

@@ -1,9 +1,9 @@
 // A seat of whose incarnation there are two processes (law 13), against a fake directory.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-import type { GroupId } from "../../../src/common/base/brands.ts";
-import { ok } from "../../../src/common/base/result.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
+import type { GroupId } from "../../../../src/common/base/brands.ts";
+import { ok } from "../../../../src/common/base/result.ts";
 import {
   type Answer,
   errorOf,
@@ -12,7 +12,7 @@ import {
   refuse,
   snapshotFrame,
 } from "../../client/support.ts";
-import { pass } from "../../kit/virtual/time.ts";
+import { pass } from "../../../kit/virtual/time.ts";
 import { ADDRESSES, FakeDirectory, holding } from "../fake-directory.ts";
 import { LEASE_MS } from "../service-model.ts";
 

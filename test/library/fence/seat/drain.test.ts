@@ -1,11 +1,11 @@
 // Draining a seat: what is left is told, and the directory only when nothing is, or time is up.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import type { Admission } from "../../../src/library/fence/guard/admission.ts";
-import type { DrainLeft } from "../../../src/library/fence/group/giving-up.ts";
-import type { Seat } from "../../../src/library/fence/seat.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import type { Admission } from "../../../../src/library/fence/guard/admission.ts";
+import type { DrainLeft } from "../../../../src/library/fence/group/giving-up.ts";
+import type { Seat } from "../../../../src/library/fence/seat.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import { errorOf, header } from "../../client/support.ts";
 import { holding } from "../fake-directory.ts";
 import { LEASE_MS } from "../service-model.ts";

@@ -1,11 +1,11 @@
 // Handing a range over (law 12): the guard closes before the directory is told, and stays closed
 // until it is known what became of it.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import type { Admission } from "../../../src/library/fence/guard/admission.ts";
-import type { Seat } from "../../../src/library/fence/seat.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import type { Admission } from "../../../../src/library/fence/guard/admission.ts";
+import type { Seat } from "../../../../src/library/fence/seat.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import { header, refuse } from "../../client/support.ts";
 import { ADDRESSES, FakeDirectory, holding, type SeatedWorld } from "../fake-directory.ts";
 import { LEASE_MS } from "../service-model.ts";

@@ -1,11 +1,11 @@
 // A lease keeper whose watch says nothing more renews through a follower of whole servers: it never
 // extends what the service did not (laws 8 and 10).
 import { expect, test } from "vitest";
-import { defined } from "../../../src/common/base/assert.ts";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { LeaseKeeper } from "../../../src/library/fence/leases/lease.ts";
-import type { TimelessLeaseInput } from "../../../src/library/fence/leases/lease-steps.ts";
+import { defined } from "../../../../src/common/base/assert.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { LeaseKeeper } from "../../../../src/library/fence/leases/lease.ts";
+import type { TimelessLeaseInput } from "../../../../src/library/fence/leases/lease-steps.ts";
 import { snapshotFrame } from "../../client/support.ts";
 import {
   clusterWith,
@@ -17,11 +17,11 @@ import {
   list,
   ranges,
   SETTINGS,
-} from "../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
-import { SENT_AGAIN } from "../../sent-again.ts";
+} from "../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { SENT_AGAIN } from "../../../kit/sent-again.ts";
 import { revision } from "../support.ts";
-import { grantItem } from "../../kit/values.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 const LEASE_MS = SETTINGS.leaseDurationMs;
 

@@ -1,9 +1,9 @@
 // A seat with many ranges: its calls stay within the directory's limits, and a watch that is slow
 // because it has much to deliver is left to finish.
 import { expect, test } from "vitest";
-import { ok } from "../../../src/common/base/result.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
+import { ITEMS_MAX } from "../../../../src/common/wire/limits.ts";
 import { header, snapshotFrame, token } from "../../client/support.ts";
 import { ADDRESSES, FakeDirectory } from "../fake-directory.ts";
 import { holdChange, ours, renewAnswer } from "../support.ts";

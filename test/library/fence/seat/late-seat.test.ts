@@ -1,7 +1,7 @@
 // What a seat sends while its servers are late or silent, and before that (law 51).
 import { describe, expect, test } from "vitest";
-import { failed } from "../../../src/common/base/result.ts";
-import { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { failed } from "../../../../src/common/base/result.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { slowWays } from "../../client/slow-ways.ts";
 import { refusal, refuse } from "../../client/support.ts";
 import { ADDRESSES, FakeDirectory } from "../fake-directory.ts";

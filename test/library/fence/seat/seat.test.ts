@@ -1,9 +1,9 @@
 // The seat's driver against a fake directory, in virtual time.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import { deadlineOf } from "../../../src/library/fence/leases/shared-lease.ts";
-import type * as api from "../../../src/common/wire/api.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { deadlineOf } from "../../../../src/library/fence/leases/shared-lease.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
 import { errorOf, header, refuse, span } from "../../client/support.ts";
 import { ADDRESSES, FakeDirectory, holding, seated } from "../fake-directory.ts";
 import { LEASE_MS } from "../service-model.ts";

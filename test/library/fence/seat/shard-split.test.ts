@@ -1,11 +1,11 @@
 // A storage node's leases, requests and releases across a shard split, on a whole test cluster.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { LEASE_MS, World } from "../../kit/virtual/world.ts";
-import { MoverWorld } from "../../mover/world.ts";
-import { there } from "../../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
+import { MoverWorld } from "../../replication/world.ts";
+import { there } from "../../../kit/there.ts";
 
 const KEY = utf8ToBytes("m");
 

@@ -1,10 +1,10 @@
 // A seat keeps a lease of 10 s while its process blocks in steps, or its servers are slow (law 43).
 import { describe, expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ProcessClock } from "../../kit/virtual/process-clock.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { inSteps, slowWays } from "../../client/slow-ways.ts";
 import { refuse } from "../../client/support.ts";
-import { there } from "../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { ADDRESSES, FakeDirectory } from "../fake-directory.ts";
 import { threadOf } from "../fake-thread.ts";
 

@@ -1,8 +1,8 @@
 // The owner is asked before its bounds change: it agrees, names another key, or refuses (law 24).
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { ok } from "../../../src/common/base/result.ts";
-import type { DecideBounds } from "../../../src/library/fence/group/wishes.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import type { DecideBounds } from "../../../../src/library/fence/group/wishes.ts";
 import { header, refuse, snapshotFrame } from "../../client/support.ts";
 import { type FakeDirectory, holding } from "../fake-directory.ts";
 import { revision } from "../support.ts";

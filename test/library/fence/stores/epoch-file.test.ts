@@ -3,20 +3,20 @@
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { type EpochFile, openEpochFile } from "../../../src/library/fence/stores/epoch-file.ts";
-import { RecordWriter } from "../../../src/common/disk/binary.ts";
-import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { bytesToHex, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { type EpochFile, openEpochFile } from "../../../../src/library/fence/stores/epoch-file.ts";
+import { RecordWriter } from "../../../../src/common/disk/binary.ts";
+import { NodeFileStore } from "../../../../src/common/disk/node-files.ts";
 import { errorOf, span } from "../../client/support.ts";
 import {
   type EpochStorage,
   epochMemoryConformance,
   type OpenMemory,
-} from "../../conformance/epoch-memory.ts";
-import { CRASHES, CrashingDisk } from "../../storage/crashing-disk.ts";
-import { FaultyFiles } from "../../storage/faulty-files.ts";
+} from "../../../kit/conformance/epoch-memory.ts";
+import { CRASHES, CrashingDisk } from "../../../directory/storage/crashing-disk.ts";
+import { FaultyFiles } from "../../../directory/storage/faulty-files.ts";
 import { epoch } from "../support.ts";
-import { testFolder, withTempDir } from "../../kit/folders.ts";
+import { testFolder, withTempDir } from "../../../kit/folders.ts";
 
 const FILE = "cadastre-epochs";
 const ONE = { keyspace: "k", span: span("", "m"), epoch: epoch(7) };

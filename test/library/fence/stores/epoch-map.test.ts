@@ -1,9 +1,9 @@
 // Epochs by span: a later one forgets only what it covers wholly.
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compareStrings, OrderedMap } from "../../../src/common/base/collections/ordered-map.ts";
-import { EpochMap, spanKey } from "../../../src/library/fence/epochs/epoch-map.ts";
-import type { RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
+import { compareStrings, OrderedMap } from "../../../../src/common/base/collections/ordered-map.ts";
+import { EpochMap, spanKey } from "../../../../src/library/fence/epochs/epoch-map.ts";
+import type { RememberedEpoch } from "../../../../src/library/fence/epochs/epochs.ts";
 import { span } from "../../client/support.ts";
 import { epoch } from "../support.ts";
 

@@ -14,17 +14,17 @@ import {
 import path from "node:path";
 import { Level } from "level";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
-import { NodeDataError } from "../../../src/library/fence/epochs/node-data-error.ts";
-import type { ProcessStart } from "../../../src/library/fence/process/process-start.ts";
+import { openNodeData } from "../../../../src/library/fence/stores/node-data.ts";
+import { NodeDataError } from "../../../../src/library/fence/epochs/node-data-error.ts";
+import type { ProcessStart } from "../../../../src/library/fence/process/process-start.ts";
 import { errorOf, span } from "../../client/support.ts";
 import {
   type Batch,
   epochMemoryConformance,
   type Remains,
-} from "../../conformance/epoch-memory.ts";
+} from "../../../kit/conformance/epoch-memory.ts";
 import { epoch } from "../support.ts";
-import { testFolder, withTempDir } from "../../kit/folders.ts";
+import { testFolder, withTempDir } from "../../../kit/folders.ts";
 
 const STORE_FOLDER = "cadastre-node";
 
@@ -159,12 +159,12 @@ test("a second user of the directory is refused by name, and the first keeps the
 
 /** What a second process gets when it opens the directory: its start, or the error's code. */
 function openElsewhere(env: NodeJS.ProcessEnv = process.env): unknown {
-  const module = new URL("../../../src/library/fence/stores/node-data.ts", import.meta.url).href;
+  const module = new URL("../../../../src/library/fence/stores/node-data.ts", import.meta.url).href;
   const script = `
     const { openNodeData } = await import(${JSON.stringify(module)});
     const got = await openNodeData(process.argv[1]).then((data) => data.start, (e) => e.code);
     console.log(JSON.stringify(got ?? "no proof"));`;
-  const loader = new URL("../../typescript.mjs", import.meta.url).href;
+  const loader = new URL("../../../typescript.mjs", import.meta.url).href;
   const args = ["--import", loader, "--input-type=module", "-e", script, dataDir];
   return JSON.parse(execFileSync(process.execPath, args, { env, encoding: "utf8" }));
 }

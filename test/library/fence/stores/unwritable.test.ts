@@ -3,8 +3,8 @@ import { existsSync, promises } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import path from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
-import { testFolder } from "../../kit/folders.ts";
+import { openNodeData } from "../../../../src/library/fence/stores/node-data.ts";
+import { testFolder } from "../../../kit/folders.ts";
 
 test.each([
   ["EROFS", "read-only, so put dataDir or --data-dir on a writable volume"],

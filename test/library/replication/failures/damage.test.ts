@@ -1,10 +1,10 @@
-// Stores that report damage, and stores that have been emptied. test/level damages real files.
+// Stores that report damage, and stores that have been emptied. test/library/level damages real files.
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { DataRange, StoreDamage } from "../../../src/index.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { there } from "../../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import type { DataRange, StoreDamage } from "../../../../src/index.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { there } from "../../../kit/there.ts";
 import { MoverWorld, textOf } from "../world.ts";
 
 const THREE = { replicas: 3, minInSync: 2 };

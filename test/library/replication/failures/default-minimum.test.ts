@@ -1,12 +1,12 @@
 // The default minimum of in-sync copies: at creation, after an update, and in the verdict.
 import { expect, test } from "vitest";
-import { backupOf, restore } from "../../backup/support.ts";
-import { STOPPED } from "../../backup/operator.ts";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-import { requestId, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { there } from "../../there.ts";
+import { backupOf, restore } from "../../../directory/backup/support.ts";
+import { STOPPED } from "../../../directory/backup/operator.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import type * as api from "../../../../src/common/wire/api.ts";
+import { requestId, SHORT_LEASES, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { there } from "../../../kit/there.ts";
 import { MoverWorld } from "../world.ts";
 
 type Client = MoverWorld["cadastre"]["client"];

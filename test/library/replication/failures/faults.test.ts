@@ -1,10 +1,10 @@
 // Ways to lose an acknowledged write that need more than one unlucky event.
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { Rejection } from "../../../src/index.ts";
-import { type Frame, fromFrame, REPLY } from "../../../src/library/replication/messages.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { Rejection } from "../../../../src/index.ts";
+import { type Frame, fromFrame, REPLY } from "../../../../src/library/replication/messages.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../kit/there.ts";
 import { MoverWorld, SILENCE } from "../world.ts";
 
 const TWO = { replicas: 2 };

@@ -1,10 +1,10 @@
 // A split that does not ask the owner meets a write to both halves. Whatever fails next, the halves
 // show all of the write or none of it.
 import { expect, test, vi } from "vitest";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { Request } from "../../../src/library/replication/messages.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { ReplicatedRange } from "../../../src/library/replication/owner/replicated-range.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import type { Request } from "../../../../src/library/replication/messages.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { ReplicatedRange } from "../../../../src/library/replication/owner/replicated-range.ts";
 import { MoverWorld, SILENCE } from "../world.ts";
 
 const KEYS = ["apple", "zebra"];

@@ -1,9 +1,9 @@
 // Law 38: a restarted copy may have lost writes, so it is compared before it counts.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
-import { there } from "../../there.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
+import { there } from "../../../kit/there.ts";
 import { MoverWorld, SILENCE, textOf } from "../world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };

@@ -1,8 +1,8 @@
 // A node that is much slower than its peers (law 43), and the cases in which it is still needed.
 // The simulation's profile `--slow-nodes` judges the latency under each kind of fault.
 import { expect, test } from "vitest";
-import type { Change } from "../../../src/library/replication/range-mover.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
+import type { Change } from "../../../../src/library/replication/range-mover.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
 import { MoverWorld } from "../world.ts";
 
 const NOTICED_MS = 25_000;

@@ -1,9 +1,9 @@
 // Nodes that start on another store than their own: an empty one, or another node's (law 46).
 import { expect, test, vi } from "vitest";
-import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
-import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { startCommand } from "../../kit/virtual/cli.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { startCommand } from "../../../kit/virtual/cli.ts";
 import { MoverWorld } from "../world.ts";
 
 const SOON = { deadlineMs: 15_000 };

@@ -1,11 +1,11 @@
 // How a data directory judges a store, also one of an earlier release, a clone, or after a crash.
 import { expect, test } from "vitest";
-import type { Epoch } from "../../../src/common/base/brands.ts";
-import { openStore } from "../../../src/library/replication/store/open-store.ts";
-import { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import { MemoryStore, VirtualClock } from "../../../src/testing/index.ts";
-import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+import type { Epoch } from "../../../../src/common/base/brands.ts";
+import { openStore } from "../../../../src/library/replication/store/open-store.ts";
+import { Holdings } from "../../../../src/library/replication/holdings/holdings.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import { MemoryStore, VirtualClock } from "../../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
 
 class Machines {
   readonly directories = new MemoryNodeData();

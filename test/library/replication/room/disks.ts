@@ -1,9 +1,9 @@
 // Storage nodes in virtual time, whose stores are on disks of a given size.
-import { MIB } from "../../../src/common/base/room.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
-import type { Change, KeyspaceOptions } from "../../../src/index.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { there } from "../../there.ts";
+import { MIB } from "../../../../src/common/base/room.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import type { Change, KeyspaceOptions } from "../../../../src/index.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { there } from "../../../kit/there.ts";
 import { MoverWorld } from "../world.ts";
 
 /** The reserve of a store with little data. */

@@ -1,7 +1,7 @@
 // The planner offers no copy to a node without room, and operators are told why (law 52).
 import { expect, test } from "vitest";
-import { MIB, REFUSED_COPIES_MAX } from "../../../src/common/base/room.ts";
-import type { KeyspaceOptions } from "../../../src/index.ts";
+import { MIB, REFUSED_COPIES_MAX } from "../../../../src/common/base/room.ts";
+import type { KeyspaceOptions } from "../../../../src/index.ts";
 import type { MoverWorld } from "../world.ts";
 import { abortedCount, addNode, diskOf, NOTICED_MS, problemsIn } from "./disks.ts";
 import { RESERVE, startOnDisks, writeMib } from "./disks.ts";

@@ -1,14 +1,14 @@
 // A node accepts a new copy only if the reserve of its disk stays free (law 52).
 import { expect, test } from "vitest";
-import { MIB } from "../../../src/common/base/room.ts";
+import { MIB } from "../../../../src/common/base/room.ts";
 import {
   type Frame,
   fromFrame,
   REPLY,
   REQUEST,
   toFrame,
-} from "../../../src/library/replication/messages.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
+} from "../../../../src/library/replication/messages.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
 import { type MoverWorld, SILENCE } from "../world.ts";
 import { addNode, diskOf, DiskStore, NOTICED_MS, problemsIn } from "./disks.ts";
 import { RESERVE, startOnDisks, writeMib } from "./disks.ts";

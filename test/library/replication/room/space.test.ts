@@ -1,9 +1,9 @@
 // The reserve of a store, and what measuring it costs.
 import { expect, test, vi } from "vitest";
-import { MIB } from "../../../src/common/base/room.ts";
-import type { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
-import { StoreSpace } from "../../../src/library/replication/store/space.ts";
-import { MemoryStore, VirtualClock } from "../../../src/testing/index.ts";
+import { MIB } from "../../../../src/common/base/room.ts";
+import type { Holdings } from "../../../../src/library/replication/holdings/holdings.ts";
+import { StoreSpace } from "../../../../src/library/replication/store/space.ts";
+import { MemoryStore, VirtualClock } from "../../../../src/testing/index.ts";
 
 const GB = 1e9;
 

@@ -1,7 +1,7 @@
 /**
  * Property 6: what a leader counts as matching is durable at that follower, and its own share is
  * what it has synced itself. (That indexes stay in order within one core is checked at every step:
- * test/invariants/raft.ts.)
+ * test/sim/invariants/raft.ts.)
  */
 
 import type { LogIndex, ReplicaId } from "../../../../src/common/base/brands.ts";

@@ -2,7 +2,7 @@
  * Property 8: committed configurations follow one another by single changes, and whoever leads was
  * voted for by a quorum of the configuration that it had then: of both halves while that is joint.
  * (That a leader makes the next one only of a committed one, and after a commit in its term, is
- * checked at every step: test/invariants/raft.ts. What is committed by which one: property 5.)
+ * checked at every step: test/sim/invariants/raft.ts. What is committed by which one: property 5.)
  */
 
 import type { ReplicaId } from "../../../../src/common/base/brands.ts";

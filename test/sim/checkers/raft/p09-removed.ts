@@ -1,7 +1,7 @@
 /**
  * Property 9, of removals: a server that the root has removed is in no group, and is never put into
  * one again. (That a replica which knows that it is past is silent is checked at every step:
- * test/invariants/raft.ts; that ids are never given out again: property 8, and the root's
+ * test/sim/invariants/raft.ts; that ids are never given out again: property 8, and the root's
  * invariants.)
  */
 

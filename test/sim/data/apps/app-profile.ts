@@ -4,7 +4,7 @@
  */
 
 import { Prng } from "../../../../src/common/base/prng.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { must } from "../../properties/must.ts";
 import { show } from "../events.ts";
 import { FAULT_MS, FAULTS } from "../faults.ts";

@@ -17,7 +17,7 @@ import {
   type Result,
   type Routes,
 } from "../../../../src/index.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { must } from "../../properties/must.ts";
 import { KEYSPACE } from "../layout.ts";
 import { inSyncOf } from "../checks/map-checks.ts";

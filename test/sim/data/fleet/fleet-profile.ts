@@ -5,7 +5,7 @@
  */
 
 import { Prng } from "../../../../src/common/base/prng.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Profile } from "../world.ts";
 import { EVENTS } from "./fleet-events.ts";
 import { type FleetCase, FleetRun } from "./fleet-run.ts";

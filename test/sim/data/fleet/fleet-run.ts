@@ -1,7 +1,7 @@
 /** One run of a fleet: its start, and what the events demand of it. */
 
 import { SHARD } from "../../../kit/virtual/cluster.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { must } from "../../properties/must.ts";
 import { FLEET_SETTLES, NO_FAILED_REQUEST, SUSPECT_NAMED } from "../checks/properties.ts";
 import { KEYSPACE } from "../layout.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { StorageNode } from "../../../../src/index.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { KEYSPACE } from "../layout.ts";
 import type { DataWorld, NodeProcess } from "../world.ts";
 

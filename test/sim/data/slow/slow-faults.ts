@@ -1,6 +1,6 @@
 /** The lasting faults of the slow profile. A severity of 0 is harmless, and 1 is the worst. */
 
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { DataWorld } from "../world.ts";
 
 /** Law 43 covers a twentieth of the default lease. */

@@ -6,7 +6,7 @@
 import { Prng } from "../../../../src/common/base/prng.ts";
 import { liveMover } from "../../../../src/directory/machine/shard/moves/in-sync.ts";
 import { LEASE_MS_DEFAULT } from "../../../../src/common/wire/limits.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { must } from "../../properties/must.ts";
 import { checkAtRest, checkMembers, notWhole } from "../checks/copy-checks.ts";
 import { BOUNDS, KEYS, KEYSPACE, NODE_IDS } from "../layout.ts";

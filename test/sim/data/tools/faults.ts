@@ -3,7 +3,7 @@
  * of them may overlap.
  */
 
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { bothWays, cut, FAULTS, lasting } from "../faults.ts";
 import { SERVERS } from "../links.ts";
 import type { DataWorld } from "../world.ts";

@@ -7,7 +7,7 @@ import { type Span, WHOLE_SPAN } from "../../../../src/common/base/span.ts";
 import type { Claim } from "../../../../src/index.ts";
 import { localRefusal } from "../../../../src/library/client/errors.ts";
 import type { Row } from "../../../kit/copying/store.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { Guards } from "../../heartbeats/guards.ts";
 import { Lines } from "../../heartbeats/lines.ts";
 import { must } from "../../properties/must.ts";

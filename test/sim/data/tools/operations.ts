@@ -6,8 +6,8 @@ import {
   type MoveStep,
 } from "../../../../src/directory/machine/shard/moves/records.ts";
 import { expectedOf } from "../../../../src/library/client/expected-range.ts";
-import { restore } from "../../../backup/support.ts";
-import { there } from "../../../there.ts";
+import { restore } from "../../../directory/backup/support.ts";
+import { there } from "../../../kit/there.ts";
 import { cut, FAULT_MS, lasting } from "../faults.ts";
 import { BOUNDS, KEYS, LEASE_MS } from "../layout.ts";
 import { SERVERS } from "../links.ts";

@@ -11,7 +11,7 @@ import {
 import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { CopyingNode, type CopyingPorts, type CopyMessage } from "../../../kit/copying/node.ts";
 import { HeartbeatNode, type Line, type LineEvents } from "../../../kit/heartbeat-node.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Admitted, Guarding } from "../../checkers/p16-one-owner.ts";
 import type { Guards } from "../../heartbeats/guards.ts";
 import type { Lines } from "../../heartbeats/lines.ts";

@@ -8,7 +8,7 @@
 import { Prng } from "../../../../src/common/base/prng.ts";
 import { MOVE_STEPS } from "../../../../src/directory/machine/shard/moves/records.ts";
 import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { RAFT, RATES } from "../../heartbeats/profile.ts";
 import { must } from "../../properties/must.ts";
 import { PART_BYTES } from "../../shape.ts";

@@ -11,7 +11,7 @@ import {
   type ServerCoreOptions,
 } from "../../../../src/directory/server/process/server-core.ts";
 import { SHARD, VirtualCluster } from "../../../kit/virtual/cluster.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { Cpu } from "./cpu.ts";
 
 /** In milliseconds of a core. */

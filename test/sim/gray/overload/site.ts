@@ -5,7 +5,7 @@ import type { Problem } from "../../../../src/common/wire/api.ts";
 import type { SeatEvent } from "../../../../src/library/fence/seat-events.ts";
 import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
 import { cadastreOf, clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { must } from "../../properties/must.ts";
 import { LEASE_MS } from "../shape.ts";
 import { Servers } from "./servers.ts";

@@ -25,7 +25,7 @@ import { MemoryTransfers } from "../../../../src/testing/replication/memory-tran
 import { HeartbeatNode, type Line, type LineEvents } from "../../../kit/heartbeat-node.ts";
 import { cadastreOf, clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
 import type { VirtualCluster } from "../../../kit/virtual/cluster.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { Fault } from "./fault.ts";
 import { HOOK_TIMEOUT_MS, type Kind } from "./points.ts";
 

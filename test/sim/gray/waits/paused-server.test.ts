@@ -1,7 +1,7 @@
 // Lateness that all nodes share pauses a node's waits, and never begins them again (laws 50, 51).
 import { expect, test } from "vitest";
 import { ProcessClock } from "../../../kit/virtual/process-clock.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import { Fault } from "./fault.ts";
 import { Scene } from "./scene.ts";
 

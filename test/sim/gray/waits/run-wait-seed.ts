@@ -8,7 +8,7 @@
 
 import { crc32c } from "../../../../src/common/base/crc32c.ts";
 import { Prng } from "../../../../src/common/base/prng.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { DataRun } from "../../data/run-data-seed.ts";
 import { must } from "../../properties/must.ts";
 import { SeedFailure } from "../../runner/seed-failure.ts";

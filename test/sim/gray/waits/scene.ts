@@ -8,7 +8,7 @@ import type { Descriptor, Problem } from "../../../../src/common/wire/api.ts";
 import type { Cadastre, KeyspaceOptions } from "../../../../src/index.ts";
 import { expectedOf } from "../../../../src/library/client/expected-range.ts";
 import { VirtualCluster, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../kit/there.ts";
 import type { Fault } from "./fault.ts";
 import { Fleet, KEYSPACE } from "./fleet.ts";
 import { type Kind, LEASE_MS } from "./points.ts";

@@ -1,8 +1,8 @@
 /** Epochs, descriptor revisions, preconditions, acceptances and releases: laws 3, 4, 5, 6, 17. */
 
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
-import type { GrantItem } from "../../../../src/directory/machine/shard/grants/grants.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../../src/common/base/brands.ts";
+import type { GrantItem } from "../../../../../src/directory/machine/shard/grants/grants.ts";
 import {
   grantItem,
   NOT_ASKED,

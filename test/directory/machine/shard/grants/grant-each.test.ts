@@ -1,10 +1,10 @@
 /** The command for many independent grants does what a pack of single grants does. */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../../../src/common/base/prng.ts";
-import type { ShardResult } from "../../../../src/directory/machine/shard/answers.ts";
-import type { GrantEach } from "../../../../src/directory/machine/shard/grants/grant-each.ts";
-import type { Pack, PackDone } from "../../../../src/directory/machine/shard/grants/packs.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
+import type { ShardResult } from "../../../../../src/directory/machine/shard/answers.ts";
+import type { GrantEach } from "../../../../../src/directory/machine/shard/grants/grant-each.ts";
+import type { Pack, PackDone } from "../../../../../src/directory/machine/shard/grants/packs.ts";
 import { grantItem, ShardHarness } from "../harness.ts";
 
 function setUp() {

@@ -1,7 +1,7 @@
 /** Hand-over: the owner is asked, gives up to that successor or to nobody; the grant follows. */
 
 import { expect, test } from "vitest";
-import type { Owner } from "../../../../src/directory/machine/shard/types.ts";
+import type { Owner } from "../../../../../src/directory/machine/shard/types.ts";
 import { changesOf, reasonOf, type ShardHarness, shardWithOwner } from "../harness.ts";
 
 const B: Owner = { nodeId: "b", incarnation: 1 as never };

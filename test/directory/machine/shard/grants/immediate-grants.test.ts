@@ -1,9 +1,9 @@
 /** Immediate grants: the range changes hands now, and until when the old lease may run is kept. */
 
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../../src/common/base/brands.ts";
-import { overlapMs } from "../../../../src/directory/machine/shard/grants/overlaps.ts";
-import type { Owner } from "../../../../src/directory/machine/shard/types.ts";
+import type { Incarnation } from "../../../../../src/common/base/brands.ts";
+import { overlapMs } from "../../../../../src/directory/machine/shard/grants/overlaps.ts";
+import type { Owner } from "../../../../../src/directory/machine/shard/types.ts";
 import { changesOf, reasonOf, type ShardHarness, shardWithOwner } from "../harness.ts";
 
 const B: Owner = { nodeId: "b", incarnation: 1 as Incarnation };

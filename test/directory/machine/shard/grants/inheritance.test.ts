@@ -1,7 +1,7 @@
 /** A node that the planner has barred gets no ranges back from its restart. */
 
 import { expect, test } from "vitest";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { GROUP, onlyRange, ShardHarness } from "../harness.ts";
 

@@ -3,10 +3,10 @@
  */
 
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../../../src/common/base/bytes.ts";
-import { encode } from "../../../../src/common/base/codec.ts";
-import { SHARD } from "../../../../src/directory/machine/shard/features.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { bytesToHex } from "../../../../../src/common/base/bytes.ts";
+import { encode } from "../../../../../src/common/base/codec.ts";
+import { SHARD } from "../../../../../src/directory/machine/shard/features.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { changesOf, GROUP, listed, ShardHarness } from "../harness.ts";
 import { RandomRun } from "../random/random-run.ts";

@@ -3,15 +3,15 @@
  */
 
 import { expect, test } from "vitest";
-import { REQUEST_MEMORY_MS } from "../../../../src/common/base/time/request-timing.ts";
-import type { RequestId } from "../../../../src/directory/machine/common/requests/request-ids.ts";
+import { REQUEST_MEMORY_MS } from "../../../../../src/common/base/time/request-timing.ts";
+import type { RequestId } from "../../../../../src/directory/machine/common/requests/request-ids.ts";
 import {
   type Pack,
   PACK_RANGES_MAX,
   shardPacker,
-} from "../../../../src/directory/machine/shard/grants/packs.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
-import type { RangeRecord } from "../../../../src/directory/machine/shard/types.ts";
+} from "../../../../../src/directory/machine/shard/grants/packs.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
+import type { RangeRecord } from "../../../../../src/directory/machine/shard/types.ts";
 import { grantItem, GROUP, ShardHarness, type Step } from "../harness.ts";
 
 type Member = Pack["requests"][number];

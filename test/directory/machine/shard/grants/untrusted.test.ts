@@ -1,11 +1,11 @@
 /** Ranges that their owner gives up because it does not remember what it must (law 17). */
 
 import { expect, test } from "vitest";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import {
   countUntrusted,
   untrustedNodeId,
-} from "../../../../src/directory/machine/shard/grants/untrusted-marks.ts";
+} from "../../../../../src/directory/machine/shard/grants/untrusted-marks.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { GROUP, reasonOf, type ShardHarness, shardWithOwner } from "../harness.ts";
 

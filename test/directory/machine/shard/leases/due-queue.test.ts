@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import {
   DueQueue,
   type Reminder,
-} from "../../../../src/directory/machine/shard/leases/due-queue.ts";
+} from "../../../../../src/directory/machine/shard/leases/due-queue.ts";
 
 type Step = { readonly id: number; readonly inMs: number } | { readonly passMs: number };
 

@@ -1,10 +1,10 @@
 /** What is due ends first, and who is next gets it then: laws 9, 11 and 12. */
 
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../../src/common/base/brands.ts";
-import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
-import type { ShardEvent } from "../../../../src/directory/machine/shard/events.ts";
-import { STAGING_MS } from "../../../../src/directory/machine/shard/keyspaces/imports.ts";
+import type { Incarnation } from "../../../../../src/common/base/brands.ts";
+import type { ShardCommand } from "../../../../../src/directory/machine/shard/commands.ts";
+import type { ShardEvent } from "../../../../../src/directory/machine/shard/events.ts";
+import { STAGING_MS } from "../../../../../src/directory/machine/shard/keyspaces/imports.ts";
 import {
   excepted,
   onlyRange,
@@ -13,7 +13,7 @@ import {
   shardWithKeyspace,
   shardWithOwner,
 } from "../harness.ts";
-import { firstRequestId } from "../../../kit/values.ts";
+import { firstRequestId } from "../../../../kit/values.ts";
 
 function causes(events: readonly ShardEvent[]): string[] {
   return events.map(({ cause, keyspaceId, changes }) => `${cause} ${keyspaceId}:${changes.length}`);

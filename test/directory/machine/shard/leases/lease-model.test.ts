@@ -4,20 +4,20 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
-import { bytesToUtf8, compareBytes, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { compareStrings } from "../../../../src/common/base/collections/ordered-map.ts";
-import { Prng } from "../../../../src/common/base/prng.ts";
-import { spansOverlap } from "../../../../src/common/base/span.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../../src/common/base/brands.ts";
+import { bytesToUtf8, compareBytes, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { compareStrings } from "../../../../../src/common/base/collections/ordered-map.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
+import { spansOverlap } from "../../../../../src/common/base/span.ts";
 import {
   type ExceptedSpan,
   type Renewal,
   type RenewalAnswer,
   sessionRemainingMs,
-} from "../../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { ExpectedRange, Owner } from "../../../../src/directory/machine/shard/types.ts";
-import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
-import { deadlineMs } from "../../../../src/directory/machine/shard/leases/leases.ts";
+} from "../../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ExpectedRange, Owner } from "../../../../../src/directory/machine/shard/types.ts";
+import type { ShardCommand } from "../../../../../src/directory/machine/shard/commands.ts";
+import { deadlineMs } from "../../../../../src/directory/machine/shard/leases/leases.ts";
 import { ShardHarness, shardWithKeyspace } from "../harness.ts";
 import { randomPair } from "../random/random-pairs.ts";
 import { isSame, LeaseModel, type ModelRange, type ModelSession } from "./lease-model.ts";

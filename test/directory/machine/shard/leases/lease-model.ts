@@ -5,17 +5,20 @@
  * constant time. Knows nothing of imports and request ids.
  */
 
-import { compareBytes } from "../../../../src/common/base/bytes.ts";
-import { type Span, spansOverlap } from "../../../../src/common/base/span.ts";
-import type { ExpectedRange, RenewalPair } from "../../../../src/directory/machine/shard/types.ts";
-import type { Grant } from "../../../../src/directory/machine/shard/grants/grants.ts";
+import { compareBytes } from "../../../../../src/common/base/bytes.ts";
+import { type Span, spansOverlap } from "../../../../../src/common/base/span.ts";
+import type {
+  ExpectedRange,
+  RenewalPair,
+} from "../../../../../src/directory/machine/shard/types.ts";
+import type { Grant } from "../../../../../src/directory/machine/shard/grants/grants.ts";
 import type {
   MergeRanges,
   SplitRange,
-} from "../../../../src/directory/machine/shard/ranges/bounds.ts";
-import type { OpenSession } from "../../../../src/directory/machine/shard/sessions/sessions.ts";
-import type { Renewal } from "../../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+} from "../../../../../src/directory/machine/shard/ranges/bounds.ts";
+import type { OpenSession } from "../../../../../src/directory/machine/shard/sessions/sessions.ts";
+import type { Renewal } from "../../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardCommand } from "../../../../../src/directory/machine/shard/commands.ts";
 
 /** How long a session that holds nothing is taken for alive. */
 const BASE_MS = 10_000;

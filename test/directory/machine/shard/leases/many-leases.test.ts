@@ -10,16 +10,16 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { digestOfCut } from "../../../../src/directory/machine/common/snapshot/record-cut.ts";
-import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
-import { DueQueue } from "../../../../src/directory/machine/shard/leases/due-queue.ts";
-import { checkShard } from "../../../invariants/shard.ts";
-import { deadlineMs } from "../../../../src/directory/machine/shard/leases/leases.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+} from "../../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { digestOfCut } from "../../../../../src/directory/machine/common/snapshot/record-cut.ts";
+import type { ShardCommand } from "../../../../../src/directory/machine/shard/commands.ts";
+import { DueQueue } from "../../../../../src/directory/machine/shard/leases/due-queue.ts";
+import { checkShard } from "../../../../sim/invariants/shard.ts";
+import { deadlineMs } from "../../../../../src/directory/machine/shard/leases/leases.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import { grantItem, GROUP } from "../harness.ts";
-import { SENT_AGAIN } from "../../../sent-again.ts";
+import { SENT_AGAIN } from "../../../../kit/sent-again.ts";
 
 const RANGES = 2_000;
 const OWNERS = ["a", "b", "c", "d"];

@@ -1,14 +1,14 @@
 /** Two processes of one incarnation, told apart by their renewals' pairs (law 13). */
 
 import { expect, test } from "vitest";
-import type { Revision } from "../../../../src/common/base/brands.ts";
+import type { Revision } from "../../../../../src/common/base/brands.ts";
 import {
   type ExceptedSpan,
   judgePair,
   type PairVerdict,
   type RenewalAnswer,
-} from "../../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { RenewalPair } from "../../../../src/directory/machine/shard/types.ts";
+} from "../../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { RenewalPair } from "../../../../../src/directory/machine/shard/types.ts";
 import { excepted, reasonOf, renewalOf, type ShardHarness, shardWithOwner } from "../harness.ts";
 
 const pair = (sequence: number, nonce = sequence * 100): RenewalPair => ({ sequence, nonce });

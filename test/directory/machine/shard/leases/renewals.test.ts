@@ -1,7 +1,7 @@
 /** Renewals by session, exact by range: law 8 clause by clause. */
 
 import { expect, test } from "vitest";
-import type { Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import type { Incarnation, Revision } from "../../../../../src/common/base/brands.ts";
 import {
   changesOf,
   excepted,
@@ -10,7 +10,7 @@ import {
   shardWithKeyspace,
   shardWithOwner,
 } from "../harness.ts";
-import { SENT_AGAIN } from "../../../sent-again.ts";
+import { SENT_AGAIN } from "../../../../kit/sent-again.ts";
 
 /** Three ranges "", g, p of a 3 s keyspace; node "a" holds all, "b" has a session. */
 function threeRanges(): { shard: ShardHarness; keyspaceId: number; ids: readonly string[] } {

@@ -1,7 +1,7 @@
 /** Restarted nodes: with a proof at once, without one when the old leases have ended (law 13). */
 
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import type { Incarnation } from "../../../../../src/common/base/brands.ts";
 import {
   NOT_ASKED,
   changesOf,

@@ -1,8 +1,8 @@
 // Copies of empty ranges: they start together, take no slots, and need the owner's word twice.
 import { expect, test } from "vitest";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
-import { MOVE_LIMITS } from "../../../../src/directory/machine/shard/moves/records.ts";
-import { there } from "../../../there.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
+import { MOVE_LIMITS } from "../../../../../src/directory/machine/shard/moves/records.ts";
+import { there } from "../../../../kit/there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { expectedOf, GROUP, reasonOf } from "../harness.ts";
 import { MoveHarness } from "./harness.ts";

@@ -1,18 +1,18 @@
 /** A shard with storage nodes that have movers, driven the way their library drives it. */
 
-import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../../src/common/base/brands.ts";
 import type {
   CopyReport,
   StartMove,
-} from "../../../../src/directory/machine/shard/moves/commands.ts";
-import { copyOf } from "../../../../src/directory/machine/shard/moves/copies.ts";
+} from "../../../../../src/directory/machine/shard/moves/commands.ts";
+import { copyOf } from "../../../../../src/directory/machine/shard/moves/copies.ts";
 import {
   DEFAULT_MOVE_OPTIONS,
   type MoveRecord,
   type MoverStatus,
-} from "../../../../src/directory/machine/shard/moves/records.ts";
-import type { MoveTables } from "../../../../src/directory/machine/shard/moves/tables.ts";
-import { there } from "../../../there.ts";
+} from "../../../../../src/directory/machine/shard/moves/records.ts";
+import type { MoveTables } from "../../../../../src/directory/machine/shard/moves/tables.ts";
+import { there } from "../../../../kit/there.ts";
 import { expectedOf, reasonOf, ShardHarness, type Step } from "../harness.ts";
 
 export class MoveHarness extends ShardHarness {

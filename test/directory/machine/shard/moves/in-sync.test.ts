@@ -1,20 +1,20 @@
 // The minimum of in-sync copies, owners that step down, and accepted losses (law 38).
 import { expect, test } from "vitest";
-import type { GroupId, Revision } from "../../../../src/common/base/brands.ts";
-import { bytesToHex, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
-import { missingCopies } from "../../../../src/directory/machine/shard/moves/copies.ts";
+import type { GroupId, Revision } from "../../../../../src/common/base/brands.ts";
+import { bytesToHex, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
+import { missingCopies } from "../../../../../src/directory/machine/shard/moves/copies.ts";
 import {
   isLost,
   isStalled,
   minInSyncOf,
   steppedDownAtMs,
-} from "../../../../src/directory/machine/shard/moves/in-sync.ts";
-import { openSpan, stageSpan } from "../../../../src/directory/machine/shard/split/child.ts";
-import { changedRanges } from "../../../../src/directory/machine/shard/split/frozen-span.ts";
-import { fenceSpan } from "../../../../src/directory/machine/shard/split/parent.ts";
-import { EntryScope, type ShardState } from "../../../../src/directory/machine/shard/state.ts";
-import { there } from "../../../there.ts";
+} from "../../../../../src/directory/machine/shard/moves/in-sync.ts";
+import { openSpan, stageSpan } from "../../../../../src/directory/machine/shard/split/child.ts";
+import { changedRanges } from "../../../../../src/directory/machine/shard/split/frozen-span.ts";
+import { fenceSpan } from "../../../../../src/directory/machine/shard/split/parent.ts";
+import { EntryScope, type ShardState } from "../../../../../src/directory/machine/shard/state.ts";
+import { there } from "../../../../kit/there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { reasonOf } from "../harness.ts";
 import { type MoveHarness, ownedRange } from "./harness.ts";

@@ -1,11 +1,11 @@
 // The replicas that an import names: they are kept with the range, and never count as copies.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { decode, encode } from "../../../../src/common/base/codec.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
-import { afterRestore } from "../../../../src/directory/machine/shard/moves/hooks.ts";
-import { rangeRecordCodec } from "../../../../src/directory/machine/shard/ranges/record-codec.ts";
-import { there } from "../../../there.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { decode, encode } from "../../../../../src/common/base/codec.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
+import { afterRestore } from "../../../../../src/directory/machine/shard/moves/hooks.ts";
+import { rangeRecordCodec } from "../../../../../src/directory/machine/shard/ranges/record-codec.ts";
+import { there } from "../../../../kit/there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { expectedOf, GROUP, reasonOf } from "../harness.ts";
 import { MoveHarness } from "./harness.ts";

@@ -1,15 +1,15 @@
 // The move machine (law 25): its steps, a death at each of them, deadlines, limits and bad input.
 import { describe, expect, test } from "vitest";
-import type { Revision } from "../../../../src/common/base/brands.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import type { Revision } from "../../../../../src/common/base/brands.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import {
   DEFAULT_MOVE_OPTIONS,
   MOVE_LIMITS,
   type MoveRecord,
   ratesOf,
   waitingFor,
-} from "../../../../src/directory/machine/shard/moves/records.ts";
-import { there } from "../../../there.ts";
+} from "../../../../../src/directory/machine/shard/moves/records.ts";
+import { there } from "../../../../kit/there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { expectedOf, GROUP, reasonOf, type Step } from "../harness.ts";
 import { type MoveHarness, ownedRange } from "./harness.ts";

@@ -1,8 +1,8 @@
 /** Random steps of storage nodes and operators on a shard with moves and replicas. */
 
-import type { Prng } from "../../../../src/common/base/prng.ts";
-import { COPY_EVENTS } from "../../../../src/directory/machine/shard/moves/commands.ts";
-import { there } from "../../../there.ts";
+import type { Prng } from "../../../../../src/common/base/prng.ts";
+import { COPY_EVENTS } from "../../../../../src/directory/machine/shard/moves/commands.ts";
+import { there } from "../../../../kit/there.ts";
 import type { MoveHarness } from "./harness.ts";
 
 export function randomStep(shard: MoveHarness, prng: Prng, late: (() => unknown)[]): void {

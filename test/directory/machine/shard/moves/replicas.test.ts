@@ -1,10 +1,10 @@
 // Replica sets (law 26): who may take a range over, the zone rule, and random runs of all of it.
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../../src/common/base/brands.ts";
-import { Prng } from "../../../../src/common/base/prng.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
-import { DEFAULT_MOVE_OPTIONS } from "../../../../src/directory/machine/shard/moves/records.ts";
-import { there } from "../../../there.ts";
+import type { Incarnation } from "../../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
+import { DEFAULT_MOVE_OPTIONS } from "../../../../../src/directory/machine/shard/moves/records.ts";
+import { there } from "../../../../kit/there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { changesOf, GROUP, reasonOf } from "../harness.ts";
 import { ownedRange } from "./harness.ts";

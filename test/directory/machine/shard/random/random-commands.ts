@@ -1,13 +1,16 @@
 /** Random commands for a shard of two keyspaces and three nodes, in all their kinds. */
 
-import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
-import { bytesEqual, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import type { Prng } from "../../../../src/common/base/prng.ts";
-import type { ExpectedRange, RangeRecord } from "../../../../src/directory/machine/shard/types.ts";
-import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../../src/common/base/brands.ts";
+import { bytesEqual, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import type { Prng } from "../../../../../src/common/base/prng.ts";
+import type {
+  ExpectedRange,
+  RangeRecord,
+} from "../../../../../src/directory/machine/shard/types.ts";
+import type { ShardCommand } from "../../../../../src/directory/machine/shard/commands.ts";
 import { grantItem, NOT_ASKED, type ShardHarness } from "../harness.ts";
 import { randomPair } from "./random-pairs.ts";
-import { GROWTH_VERSION } from "../../../../src/directory/machine/common/versions.ts";
+import { GROWTH_VERSION } from "../../../../../src/directory/machine/common/versions.ts";
 
 export const NODES = ["a", "b", "c"] as const;
 const KEYS = ["b", "d", "f", "h", "j", "m", "p", "t", "x"] as const;

@@ -1,10 +1,10 @@
 /** Random entries against the invariants of SPEC.md, replay equality and golden determinism. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, LogTimeMs, Revision, Term } from "../../../../src/common/base/brands.ts";
-import { Prng } from "../../../../src/common/base/prng.ts";
-import type { ShardRequest } from "../../../../src/directory/machine/shard/commands.ts";
-import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import type { LogIndex, LogTimeMs, Revision, Term } from "../../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
+import type { ShardRequest } from "../../../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import { GROUP, ShardHarness } from "../harness.ts";
 import { randomCommand } from "./random-commands.ts";
 

@@ -1,8 +1,8 @@
 /** Pairs of renewals (law 13): mostly the next one, now and then a repeat or a late copy. */
 
-import type { Prng } from "../../../../src/common/base/prng.ts";
-import type { Renewal } from "../../../../src/directory/machine/shard/sessions/renewals.ts";
-import type { RenewalPair } from "../../../../src/directory/machine/shard/types.ts";
+import type { Prng } from "../../../../../src/common/base/prng.ts";
+import type { Renewal } from "../../../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { RenewalPair } from "../../../../../src/directory/machine/shard/types.ts";
 
 /** `conflicts` is the chance of a renewal by another process of the same incarnation. */
 export function randomPair(

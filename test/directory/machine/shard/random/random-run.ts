@@ -3,12 +3,12 @@
  * them to another.
  */
 
-import type { LogIndex, LogTimeMs, Revision, Term } from "../../../../src/common/base/brands.ts";
-import { Prng } from "../../../../src/common/base/prng.ts";
-import type { EntryMeta } from "../../../../src/directory/machine/group.ts";
-import type { ShardAnswer } from "../../../../src/directory/machine/shard/answers.ts";
-import type { ShardRequest } from "../../../../src/directory/machine/shard/commands.ts";
-import type { ShardEvent } from "../../../../src/directory/machine/shard/events.ts";
+import type { LogIndex, LogTimeMs, Revision, Term } from "../../../../../src/common/base/brands.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
+import type { EntryMeta } from "../../../../../src/directory/machine/group.ts";
+import type { ShardAnswer } from "../../../../../src/directory/machine/shard/answers.ts";
+import type { ShardRequest } from "../../../../../src/directory/machine/shard/commands.ts";
+import type { ShardEvent } from "../../../../../src/directory/machine/shard/events.ts";
 import { ShardHarness } from "../harness.ts";
 import { randomCommand } from "./random-commands.ts";
 

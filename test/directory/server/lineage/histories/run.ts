@@ -1,10 +1,10 @@
 // Runs a history on four nodes with default settings, in virtual time, and judges every key after
 // each step. In the end every node runs, and an operator who follows the verdict must get back to a
 // healthy cluster.
-import { namespaceOf } from "../../../src/index.ts";
-import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
-import { cadastreOf } from "../../kit/virtual/clients.ts";
-import { type RecordedStore, textOf } from "../../mover/world.ts";
+import { namespaceOf } from "../../../../../src/index.ts";
+import { MemoryNodeData } from "../../../../../src/testing/memory/memory-node-data.ts";
+import { cadastreOf } from "../../../../kit/virtual/clients.ts";
+import { type RecordedStore, textOf } from "../../../../library/replication/world.ts";
 import { type Image, KEYS, Site, UNSERVED } from "../site.ts";
 import { Oracle } from "./oracle.ts";
 import { type History, historyToText, NODE_IDS, type Step, type Verb } from "./steps.ts";

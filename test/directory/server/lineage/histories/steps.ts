@@ -1,5 +1,5 @@
 // Histories as text, such as "3 replicas; write; crash a; restore 0", and their seeded generator.
-import { Prng } from "../../../src/common/base/prng.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
 import { KEYS } from "../site.ts";
 
 export const NODE_IDS = ["a", "b", "c", "d"] as const;

@@ -1,12 +1,12 @@
 // What keeps a large fleet from overloading its cluster (decision 0113), on virtual time.
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { AGENDA_TUNING } from "../../../../src/directory/balancer/view/agenda/agenda.ts";
-import { localError } from "../../../../src/library/client/errors.ts";
-import { SHARD } from "../../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { pass } from "../../../kit/virtual/time.ts";
-import { there } from "../../../there.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import { AGENDA_TUNING } from "../../../../../src/directory/balancer/view/agenda/agenda.ts";
+import { localError } from "../../../../../src/library/client/errors.ts";
+import { SHARD } from "../../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { pass } from "../../../../kit/virtual/time.ts";
+import { there } from "../../../../kit/there.ts";
 
 const LONG = { timeout: 120_000 };
 const NEVER = new Promise<never>(() => {});

@@ -1,18 +1,18 @@
 // How the planner leaves time for the renewals of a large fleet (decision 0113), on virtual time.
 import { expect, test, vi } from "vitest";
-import { Agenda } from "../../../../src/directory/balancer/view/agenda/agenda.ts";
+import { Agenda } from "../../../../../src/directory/balancer/view/agenda/agenda.ts";
 import {
   LateNodes,
   PAUSE_MS_MAX,
-} from "../../../../src/directory/balancer/view/agenda/late-nodes.ts";
-import { Blame } from "../../../../src/directory/balancer/observe/blame/blame.ts";
-import { TUNING } from "../../../../src/directory/balancer/tuning.ts";
-import { Executor } from "../../../../src/directory/server/features/placement/executor.ts";
-import { localError } from "../../../../src/library/client/errors.ts";
-import { SHARD } from "../../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { pass } from "../../../kit/virtual/time.ts";
-import { there } from "../../../there.ts";
+} from "../../../../../src/directory/balancer/view/agenda/late-nodes.ts";
+import { Blame } from "../../../../../src/directory/balancer/observe/blame/blame.ts";
+import { TUNING } from "../../../../../src/directory/balancer/tuning.ts";
+import { Executor } from "../../../../../src/directory/server/features/placement/executor.ts";
+import { localError } from "../../../../../src/library/client/errors.ts";
+import { SHARD } from "../../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { pass } from "../../../../kit/virtual/time.ts";
+import { there } from "../../../../kit/there.ts";
 
 const LONG = { timeout: 120_000 };
 const RANGES = 4_000;

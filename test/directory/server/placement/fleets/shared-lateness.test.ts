@@ -1,11 +1,11 @@
 // No node is blamed for lateness that the servers cause, or that most nodes share (law 51).
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
-import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/own-delay.ts";
-import { SHARD } from "../../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { Site } from "../../../sim/gray/overload/site.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import { createServerCore } from "../../../../../src/directory/server/process/server-core.ts";
+import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/own-delay.ts";
+import { SHARD } from "../../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { Site } from "../../../../sim/gray/overload/site.ts";
 
 const LONG = { timeout: 120_000 };
 

@@ -1,9 +1,9 @@
 // What must not make the balancer move or split ranges, now that it sees the whole load.
 import { describe, expect, test } from "vitest";
-import type { GroupId } from "../../../../src/common/base/brands.ts";
-import type { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { evenRates, type Traffic } from "../../../kit/virtual/traffic.ts";
-import { there } from "../../../there.ts";
+import type { GroupId } from "../../../../../src/common/base/brands.ts";
+import type { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { evenRates, type Traffic } from "../../../../kit/virtual/traffic.ts";
+import { there } from "../../../../kit/there.ts";
 import { fleetOf, TIMEOUT_MS, withMover } from "./fleet.ts";
 
 const keyAt = (traffic: Traffic, keyspace: string, id: string | undefined) =>

@@ -1,8 +1,8 @@
 // Balancing by load and the operator's controls, on whole servers and real storage nodes.
 import { expect, test } from "vitest";
-import { ROOT } from "../../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { there } from "../../../there.ts";
+import { ROOT } from "../../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { there } from "../../../../kit/there.ts";
 
 const keyspace = "kv";
 

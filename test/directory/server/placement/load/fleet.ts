@@ -1,8 +1,8 @@
 // Whole servers and real storage nodes, with traffic.
-import type { JoinOptions } from "../../../../src/library/node/join-options.ts";
-import { MemoryStore } from "../../../../src/testing/index.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { Traffic } from "../../../kit/virtual/traffic.ts";
+import type { JoinOptions } from "../../../../../src/library/node/join-options.ts";
+import { MemoryStore } from "../../../../../src/testing/index.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { Traffic } from "../../../../kit/virtual/traffic.ts";
 
 export const TIMEOUT_MS = 120_000;
 

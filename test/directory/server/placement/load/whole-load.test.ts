@@ -1,8 +1,8 @@
 // One scale of load for every choice of owner, on whole servers and real storage nodes.
 import { describe, expect, test } from "vitest";
-import type { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { evenRates, skewedRates } from "../../../kit/virtual/traffic.ts";
-import { there } from "../../../there.ts";
+import type { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { evenRates, skewedRates } from "../../../../kit/virtual/traffic.ts";
+import { there } from "../../../../kit/there.ts";
 import { fleetOf, TIMEOUT_MS, withMover } from "./fleet.ts";
 
 const idsBy = (values: Record<string, number>) =>

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { ok } from "../../../../src/common/base/result.ts";
+import { ok } from "../../../../../src/common/base/result.ts";
 import {
   endWhenRefused,
   refuseIfInactive,
   refuseWhileInactive,
-} from "../../../../src/directory/server/calls/abstention.ts";
-import type { Abstention } from "../../../../src/common/wire/api.ts";
-import { type ApiServices, methodOf } from "../../../../src/common/wire/api-services.ts";
-import { reasonRow } from "../../../../src/common/wire/errors.ts";
-import { byMethod, methodRows } from "../../../../src/common/wire/methods.ts";
+} from "../../../../../src/directory/server/calls/abstention.ts";
+import type { Abstention } from "../../../../../src/common/wire/api.ts";
+import { type ApiServices, methodOf } from "../../../../../src/common/wire/api-services.ts";
+import { reasonRow } from "../../../../../src/common/wire/errors.ts";
+import { byMethod, methodRows } from "../../../../../src/common/wire/methods.ts";
 
 type Loose = Record<string, Record<string, (request: unknown, context: object) => unknown>>;
 

@@ -4,11 +4,14 @@
  */
 
 import { expect, test } from "vitest";
-import { livenessChecks, readinessChecks } from "../../../../src/directory/admin/checks.ts";
-import type { AdminPort } from "../../../../src/directory/admin/port.ts";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { type AdminFacts, adminPort } from "../../../../src/directory/server/process/admin-port.ts";
-import { clusterStatus } from "../../../../src/directory/server/features/cluster/status.ts";
+import { livenessChecks, readinessChecks } from "../../../../../src/directory/admin/checks.ts";
+import type { AdminPort } from "../../../../../src/directory/admin/port.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import {
+  type AdminFacts,
+  adminPort,
+} from "../../../../../src/directory/server/process/admin-port.ts";
+import { clusterStatus } from "../../../../../src/directory/server/features/cluster/status.ts";
 import {
   clusterWith,
   electedCluster,
@@ -16,9 +19,9 @@ import {
   join,
   others,
   revisionAt,
-} from "../../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
-import { SENT_AGAIN } from "../../../sent-again.ts";
+} from "../../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
+import { SENT_AGAIN } from "../../../../kit/sent-again.ts";
 
 function portOf(
   cluster: VirtualCluster,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { failed, ok } from "../../../../src/common/base/result.ts";
-import { HealthService } from "../../../../src/directory/server/features/cluster/health.ts";
-import { Drain } from "../../../../src/directory/server/features/watch/news.ts";
+import { failed, ok } from "../../../../../src/common/base/result.ts";
+import { HealthService } from "../../../../../src/directory/server/features/cluster/health.ts";
+import { Drain } from "../../../../../src/directory/server/features/watch/news.ts";
 
 const SERVICE = "cadastre.v1.Directory";
 const [SERVING, NOT_SERVING, UNKNOWN] = [ok("serving"), ok("notServing"), ok("serviceUnknown")];

@@ -1,9 +1,9 @@
 /** Operators change who takes part, on whole servers in virtual time (Raft §6, laws 27, 30). */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
-import type { Result } from "../../../../src/common/base/result.ts";
-import type * as api from "../../../../src/common/wire/api.ts";
+import type { GroupId, ServerId } from "../../../../../src/common/base/brands.ts";
+import type { Result } from "../../../../../src/common/base/result.ts";
+import type * as api from "../../../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -11,8 +11,8 @@ import {
   join,
   LINEARIZABLE,
   others,
-} from "../../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+} from "../../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
 
 const FOUR = 4 as ServerId;
 

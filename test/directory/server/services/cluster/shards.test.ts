@@ -1,14 +1,14 @@
 /** Keyspaces in several metadata shards, on whole servers in virtual time (law 27). */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../../../src/common/base/brands.ts";
+import type { GroupId } from "../../../../../src/common/base/brands.ts";
 import {
   requestId,
   ROOT,
   SHORT_LEASES,
   VirtualCluster,
   WAIT,
-} from "../../../kit/virtual/cluster.ts";
+} from "../../../../kit/virtual/cluster.ts";
 
 async function start(shards: number) {
   const cluster = new VirtualCluster({ shards });

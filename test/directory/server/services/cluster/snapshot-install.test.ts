@@ -4,9 +4,9 @@
  */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import type { Replica } from "../../../../src/directory/replica/replica.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import type { Replica } from "../../../../../src/directory/replica/replica.ts";
 import {
   addKeyspace,
   electedCluster,
@@ -16,8 +16,8 @@ import {
   LOCAL,
   ranges,
   revisionAt,
-} from "../../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+} from "../../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
 import { endOf, open, pull, WatchTable } from "../../watch/watch-table.ts";
 
 const LETTERS = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));

@@ -1,14 +1,14 @@
 /** An operator's transfer of leadership, on whole servers in virtual time (Ongaro §3.10). */
 
 import { expect, test } from "vitest";
-import type { GroupId, ReplicaId, ServerId } from "../../../../src/common/base/brands.ts";
-import type { Result } from "../../../../src/common/base/result.ts";
-import { configurationOf } from "../../../../src/directory/raft/configuration.ts";
-import type { ClusterGroups } from "../../../../src/directory/server/groups/cluster-groups.ts";
-import { transferLeader } from "../../../../src/directory/server/features/cluster/transfer-leader.ts";
-import type { Refusal, TransferLeaderAnswer } from "../../../../src/common/wire/api.ts";
-import { clusterWith, electedCluster, join, others } from "../../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import type { GroupId, ReplicaId, ServerId } from "../../../../../src/common/base/brands.ts";
+import type { Result } from "../../../../../src/common/base/result.ts";
+import { configurationOf } from "../../../../../src/directory/raft/configuration.ts";
+import type { ClusterGroups } from "../../../../../src/directory/server/groups/cluster-groups.ts";
+import { transferLeader } from "../../../../../src/directory/server/features/cluster/transfer-leader.ts";
+import type { Refusal, TransferLeaderAnswer } from "../../../../../src/common/wire/api.ts";
+import { clusterWith, electedCluster, join, others } from "../../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
 
 function transfer(
   cluster: VirtualCluster,

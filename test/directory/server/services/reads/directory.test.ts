@@ -8,10 +8,10 @@ import {
   REVISION_INDEX_LIMIT,
   type Revision,
   type ServerId,
-} from "../../../../src/common/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import type { LookupAnswer, ReadOptions } from "../../../../src/common/wire/api.ts";
-import type { ApiServices } from "../../../../src/common/wire/api-services.ts";
+} from "../../../../../src/common/base/brands.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import type { LookupAnswer, ReadOptions } from "../../../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../../../src/common/wire/api-services.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -24,9 +24,9 @@ import {
   ranges,
   register,
   revisionAt,
-} from "../../../kit/virtual/calls.ts";
-import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
-import { SENT_AGAIN } from "../../../sent-again.ts";
+} from "../../../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
+import { SENT_AGAIN } from "../../../../kit/sent-again.ts";
 
 function lookup(
   cluster: VirtualCluster,

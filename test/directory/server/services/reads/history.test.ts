@@ -1,19 +1,19 @@
 // Ownership history on virtual time: three servers, real storage nodes and the client library.
 import { expect, test } from "vitest";
-import type { Revision } from "../../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { expectedOf } from "../../../../src/library/client/expected-range.ts";
-import type { GetHistoryRequest, HistoryEvent } from "../../../../src/common/wire/api.ts";
+import type { Revision } from "../../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../../../src/library/client/expected-range.ts";
+import type { GetHistoryRequest, HistoryEvent } from "../../../../../src/common/wire/api.ts";
 import { backupOf, restore } from "../../../backup/support.ts";
-import { grantOf } from "../../../kit/virtual/calls.ts";
+import { grantOf } from "../../../../kit/virtual/calls.ts";
 import {
   SHARD,
   VirtualCluster,
   type VirtualClusterOptions,
   WAIT,
-} from "../../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { there } from "../../../there.ts";
+} from "../../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
+import { there } from "../../../../kit/there.ts";
 
 const X = { keyspace: "kv", key: utf8ToBytes("x") };
 

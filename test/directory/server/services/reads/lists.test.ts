@@ -4,10 +4,10 @@
  */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { base64ToBytes, bytesToBase64 } from "../../../../src/common/base/base64.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import type { ListRangesRequest, RangeRecord } from "../../../../src/common/wire/api.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import { base64ToBytes, bytesToBase64 } from "../../../../../src/common/base/base64.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import type { ListRangesRequest, RangeRecord } from "../../../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -23,10 +23,10 @@ import {
   registerRequest,
   SETTINGS,
   tiles,
-} from "../../../kit/virtual/calls.ts";
-import { SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
-import { span } from "../../../client/support.ts";
-import { grantItem } from "../../../kit/values.ts";
+} from "../../../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
+import { span } from "../../../../library/client/support.ts";
+import { grantItem } from "../../../../kit/values.ts";
 
 /** "a" to "t": with the first range, 21 ranges. */
 const LETTERS = Array.from({ length: 20 }, (_, at) => String.fromCharCode(97 + at));

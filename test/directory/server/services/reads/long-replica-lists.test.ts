@@ -1,11 +1,11 @@
 /** Pages and watch frames stay near their budgets, however long the lists of copies are. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { PAGE_BYTES_MAX } from "../../../../src/directory/server/features/directory/range-pages.ts";
-import type { WatchFrame } from "../../../../src/common/wire/api.ts";
-import { METHODS } from "../../../../src/common/wire/methods.ts";
-import { keyspace, splittable } from "../../../spans/world.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { PAGE_BYTES_MAX } from "../../../../../src/directory/server/features/directory/range-pages.ts";
+import type { WatchFrame } from "../../../../../src/common/wire/api.ts";
+import { METHODS } from "../../../../../src/common/wire/methods.ts";
+import { keyspace, splittable } from "../../spans/world.ts";
 
 test("servers and routers count a range's replicas towards a page and a frame", async () => {
   const { after, client, routed, run } = await splittable();

@@ -1,12 +1,12 @@
 /** Lookups in hash keyspaces: keys that the server hashes, and bytes that cannot be a position. */
 
 import { expect, test } from "vitest";
-import { bytesToHex, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { spanContains } from "../../../../src/common/base/span.ts";
-import { tokenToKey } from "../../../../src/common/keys/token.ts";
-import { addHashKeyspace, clusterWith, LINEARIZABLE } from "../../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
-import type { HashFunction } from "../../../../src/common/wire/api.ts";
+import { bytesToHex, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { spanContains } from "../../../../../src/common/base/span.ts";
+import { tokenToKey } from "../../../../../src/common/keys/token.ts";
+import { addHashKeyspace, clusterWith, LINEARIZABLE } from "../../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../../kit/virtual/cluster.ts";
+import type { HashFunction } from "../../../../../src/common/wire/api.ts";
 
 async function directoryWith(hashFunction: HashFunction) {
   const cluster = await clusterWith(["m"]);

@@ -5,7 +5,7 @@ import {
   costOfRecords,
   ReadSlices,
   SLICE_COST,
-} from "../../../../src/directory/server/groups/read-slices.ts";
+} from "../../../../../src/directory/server/groups/read-slices.ts";
 
 /** Turns of an event loop that go on by hand. */
 class Loop {

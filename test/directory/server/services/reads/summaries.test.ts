@@ -2,10 +2,10 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import { type Span, WHOLE_SPAN } from "../../../../src/common/base/span.ts";
-import { clusterWith, LINEARIZABLE } from "../../../kit/virtual/calls.ts";
-import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import { type Span, WHOLE_SPAN } from "../../../../../src/common/base/span.ts";
+import { clusterWith, LINEARIZABLE } from "../../../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../../../kit/virtual/cluster.ts";
 
 /** Several chunks of the range set. */
 const RANGES = 1_000;

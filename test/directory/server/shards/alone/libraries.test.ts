@@ -1,21 +1,21 @@
 /** Storage nodes, workers, route caches, routers and readiness while a shard is dead (law 41). */
 
 import { expect, test, vi } from "vitest";
-import { isReady } from "../../../../src/directory/admin/checks.ts";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { ok } from "../../../../src/common/base/result.ts";
-import { expectedOf } from "../../../../src/library/client/expected-range.ts";
-import { RouterShards } from "../../../../src/directory/router/shards.ts";
-import { routerSurface } from "../../../../src/directory/router/surface.ts";
+import { isReady } from "../../../../../src/directory/admin/checks.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import { ok } from "../../../../../src/common/base/result.ts";
+import { expectedOf } from "../../../../../src/library/client/expected-range.ts";
+import { RouterShards } from "../../../../../src/directory/router/shards.ts";
+import { routerSurface } from "../../../../../src/directory/router/surface.ts";
 import {
   adminPort,
   type AdminPortOptions,
-} from "../../../../src/directory/server/process/admin-port.ts";
-import { servingGroups } from "../../../../src/directory/server/process/serving.ts";
-import { MemoryStore } from "../../../../src/testing/index.ts";
-import { requestId, SHARD, SHORT_LEASES, WAIT } from "../../../kit/virtual/cluster.ts";
-import { there } from "../../../there.ts";
-import { grantItem } from "../../../kit/values.ts";
+} from "../../../../../src/directory/server/process/admin-port.ts";
+import { servingGroups } from "../../../../../src/directory/server/process/serving.ts";
+import { MemoryStore } from "../../../../../src/testing/index.ts";
+import { requestId, SHARD, SHORT_LEASES, WAIT } from "../../../../kit/virtual/cluster.ts";
+import { there } from "../../../../kit/there.ts";
+import { grantItem } from "../../../../kit/values.ts";
 import { DEAD, FAULTS, Outage } from "./outage.ts";
 
 const NEVER = new AbortController().signal;

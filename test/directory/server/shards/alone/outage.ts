@@ -9,15 +9,15 @@ import {
   GENERATION_LIMIT,
   type GroupId,
   type ServerId,
-} from "../../../../src/common/base/brands.ts";
-import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import type { ServerChannel } from "../../../../src/library/client/channel.ts";
-import type { Client } from "../../../../src/library/client/client.ts";
-import type { Descriptor } from "../../../../src/common/wire/api.ts";
+} from "../../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import type { ServerChannel } from "../../../../../src/library/client/channel.ts";
+import type { Client } from "../../../../../src/library/client/client.ts";
+import type { Descriptor } from "../../../../../src/common/wire/api.ts";
 import { backupOf, restore } from "../../../backup/support.ts";
-import { clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
-import { ROOT, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { clientOf, VirtualClients } from "../../../../kit/virtual/clients.ts";
+import { ROOT, VirtualCluster, WAIT } from "../../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 
 export const HEALTHY = 2 as GroupId;
 export const NAMES_DEAD_SHARD = /(shard|group) 1\b/i;

@@ -1,14 +1,14 @@
 /** Every RPC against a dead shard and against a frozen holder (law 41). */
 
 import { expect, test } from "vitest";
-import { EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
-import type { Result } from "../../../../src/common/base/result.ts";
-import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
-import type { CoordinationError } from "../../../../src/library/client/errors.ts";
-import type { Descriptor, Owner, Refusal } from "../../../../src/common/wire/api.ts";
-import { methodRows } from "../../../../src/common/wire/methods.ts";
-import { ROOT } from "../../../kit/virtual/cluster.ts";
-import { there } from "../../../there.ts";
+import { EMPTY_BYTES, utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
+import type { Result } from "../../../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../../../src/common/base/span.ts";
+import type { CoordinationError } from "../../../../../src/library/client/errors.ts";
+import type { Descriptor, Owner, Refusal } from "../../../../../src/common/wire/api.ts";
+import { methodRows } from "../../../../../src/common/wire/methods.ts";
+import { ROOT } from "../../../../kit/virtual/cluster.ts";
+import { there } from "../../../../kit/there.ts";
 import { FAULTS, HEALTHY as group, NAMES_DEAD_SHARD, Outage } from "./outage.ts";
 
 /** These are read anew before each call. The ranges are two neighbours in "map". */

@@ -2,12 +2,12 @@
 
 import { Command } from "commander";
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { loadCommands } from "../../../../src/cli/command-loaders.ts";
-import type { CliContext } from "../../../../src/cli/context.ts";
-import type { CliRun } from "../../../cli/run-cli.ts";
-import { startCommand } from "../../../kit/virtual/cli.ts";
-import { testFolder } from "../../../kit/folders.ts";
+import type { ServerId } from "../../../../../src/common/base/brands.ts";
+import { loadCommands } from "../../../../../src/cli/command-loaders.ts";
+import type { CliContext } from "../../../../../src/cli/context.ts";
+import type { CliRun } from "../../../../cli/run-cli.ts";
+import { startCommand } from "../../../../kit/virtual/cli.ts";
+import { testFolder } from "../../../../kit/folders.ts";
 import { DEAD, FAULTS, NAMES_DEAD_SHARD, Outage } from "./outage.ts";
 
 interface Expected {

@@ -8,10 +8,10 @@ import {
   type HttpResult,
   RouteError,
   type StorageNode,
-} from "../../../../src/index.ts";
-import { World } from "../../../kit/virtual/world.ts";
-import { there } from "../../../there.ts";
-import { processWarnings } from "../../../warnings.ts";
+} from "../../../../../src/index.ts";
+import { World } from "../../../../kit/virtual/world.ts";
+import { there } from "../../../../kit/there.ts";
+import { processWarnings } from "../../../../kit/warnings.ts";
 import { flood, reading, Source, sources, STREAM } from "./source.ts";
 
 type Handler = HttpHandler<unknown, HttpResult>;

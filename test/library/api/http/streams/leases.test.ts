@@ -1,11 +1,11 @@
 // What ends a handler's stream, and what waits for it: leases, hand-overs, keys and limits.
 import { expect, test, vi } from "vitest";
-import { NodeQueue, STREAMS_MAX } from "../../../../src/library/node/node-queue.ts";
-import { RunningRequest } from "../../../../src/library/node/life/running-requests.ts";
-import { Mover } from "../../../../src/library/replication/mover.ts";
-import { VirtualClock } from "../../../../src/testing/index.ts";
-import { latch } from "../../../kit/virtual/time.ts";
-import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
+import { NodeQueue, STREAMS_MAX } from "../../../../../src/library/node/node-queue.ts";
+import { RunningRequest } from "../../../../../src/library/node/life/running-requests.ts";
+import { Mover } from "../../../../../src/library/replication/mover.ts";
+import { VirtualClock } from "../../../../../src/testing/index.ts";
+import { latch } from "../../../../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../../../../kit/virtual/world.ts";
 import { Application } from "../../application.ts";
 import { EVENTS, flood, reading, Source, sources, STREAM } from "./source.ts";
 

@@ -1,7 +1,7 @@
 // What a repeat of an operation gets if its response was streamed or cancelled (law 42), and when
 // a buffered body is cancelled.
 import { expect, test } from "vitest";
-import { World } from "../../../kit/virtual/world.ts";
+import { World } from "../../../../kit/virtual/world.ts";
 import { Application } from "../../application.ts";
 import { reading, sources, STREAM } from "./source.ts";
 

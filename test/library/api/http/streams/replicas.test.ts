@@ -1,8 +1,8 @@
 // No piece of a stream leaves before the in-sync copies have the writes that it may show.
 import { expect, test } from "vitest";
-import type { KeyspaceOptions } from "../../../../src/index.ts";
-import { latch } from "../../../kit/virtual/time.ts";
-import { MoverWorld, SILENCE } from "../../../mover/world.ts";
+import type { KeyspaceOptions } from "../../../../../src/index.ts";
+import { latch } from "../../../../kit/virtual/time.ts";
+import { MoverWorld, SILENCE } from "../../../replication/world.ts";
 import { EVENTS, flood, reading, sources, STREAM } from "./source.ts";
 
 const BROKEN = { message: expect.stringContaining("broke off") as unknown };

@@ -2,7 +2,7 @@
 import { connect, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, test, vi } from "vitest";
-import { claimToHeaders } from "../../../../src/library/request/claim.ts";
+import { claimToHeaders } from "../../../../../src/library/request/claim.ts";
 import { FACES, fleet, listen, OPTIONS, realWorld } from "../../proxy/fleet.ts";
 import { EVENTS, reading, sources, STREAM } from "./source.ts";
 

@@ -1,5 +1,5 @@
 // A handler's body that a test feeds by hand, and the reading of a response to its end.
-import { there } from "../../../there.ts";
+import { there } from "../../../../kit/there.ts";
 
 export const STREAM = { stream: true } as const;
 export const EVENTS = { "content-type": "text/event-stream" };

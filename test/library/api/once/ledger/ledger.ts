@@ -1,12 +1,12 @@
 // A ledger application under faults, whichever way it has joined. Each request adds one entry with
 // a name of its own, so the entries show how often it has taken effect.
 import { expect } from "vitest";
-import { Prng } from "../../../../src/common/base/prng.ts";
-import { CoordinationError } from "../../../../src/index.ts";
-import type { Cadastre, KeyspaceOptions, StorageNode } from "../../../../src/index.ts";
-import { expectedOf } from "../../../../src/library/client/expected-range.ts";
-import { World } from "../../../kit/virtual/world.ts";
-import { there } from "../../../there.ts";
+import { Prng } from "../../../../../src/common/base/prng.ts";
+import { CoordinationError } from "../../../../../src/index.ts";
+import type { Cadastre, KeyspaceOptions, StorageNode } from "../../../../../src/index.ts";
+import { expectedOf } from "../../../../../src/library/client/expected-range.ts";
+import { World } from "../../../../kit/virtual/world.ts";
+import { there } from "../../../../kit/there.ts";
 
 export const KEYSPACE = "ledger";
 export const ACCOUNTS = Array.from({ length: 12 }, (_, at) => `account-${at}`);

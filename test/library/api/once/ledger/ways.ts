@@ -2,21 +2,21 @@
 import http from "node:http";
 import { duplexPair } from "node:stream";
 import { text } from "node:stream/consumers";
-import { MemoryGuard } from "../../../../src/cli/sidecar/memory/memory-guard.ts";
-import { spanContains } from "../../../../src/common/base/span.ts";
+import { MemoryGuard } from "../../../../../src/cli/sidecar/memory/memory-guard.ts";
+import { spanContains } from "../../../../../src/common/base/span.ts";
 import {
   type Cadastre,
   failed,
   type OwnedRange,
   type RequestContext,
   type StorageNode,
-} from "../../../../src/index.ts";
-import { refusal } from "../../../../src/library/client/index.ts";
-import { StorageNode as NodeClass } from "../../../../src/library/join/storage-node.ts";
-import { OWN_SERVICE, upstreamSender } from "../../../../src/library/proxy/service/upstream.ts";
+} from "../../../../../src/index.ts";
+import { refusal } from "../../../../../src/library/client/index.ts";
+import { StorageNode as NodeClass } from "../../../../../src/library/join/storage-node.ts";
+import { OWN_SERVICE, upstreamSender } from "../../../../../src/library/proxy/service/upstream.ts";
 import { open } from "../../../level/stores.ts";
 import { waitForDisks } from "../../../level/world.ts";
-import { there } from "../../../there.ts";
+import { there } from "../../../../kit/there.ts";
 import { listen } from "../../proxy/fleet.ts";
 import { ACCOUNTS, KEYSPACE, type Ledger, outcomeOf, type Send, type Way } from "./ledger.ts";
 

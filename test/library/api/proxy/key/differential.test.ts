@@ -7,8 +7,8 @@ import express from "express";
 import * as fc from "fast-check";
 import fastify from "fastify";
 import { expect, test } from "vitest";
-import { mayBeUnder } from "../../../../src/library/request/key/path.ts";
-import { keyReader, type KeySource } from "../../../../src/library/request/key/reader.ts";
+import { mayBeUnder } from "../../../../../src/library/request/key/path.ts";
+import { keyReader, type KeySource } from "../../../../../src/library/request/key/reader.ts";
 
 const RUNS = { numRuns: 2_000, seed: 1 };
 const wordOf = (words: string) => fc.constantFrom(...words.split(" "));

@@ -1,7 +1,7 @@
 // The host name as the key.
 import type { IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import { keyReader, type KeySource } from "../../../../src/library/request/key/reader.ts";
+import { keyReader, type KeySource } from "../../../../../src/library/request/key/reader.ts";
 import { FACES, fleet, send } from "../fleet.ts";
 
 const HOST = { host: true } as const;

@@ -1,8 +1,8 @@
 // The rules of docs/reference/keys.md, as tables.
 import type { IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import { mayBeUnder } from "../../../../src/library/request/key/path.ts";
-import { keyReader, type KeySource } from "../../../../src/library/request/key/reader.ts";
+import { mayBeUnder } from "../../../../../src/library/request/key/path.ts";
+import { keyReader, type KeySource } from "../../../../../src/library/request/key/reader.ts";
 
 const PATH = "/tenants/:key";
 const SOURCES: KeySource[] = [PATH, { query: "t" }, { header: "t" }, { cookie: "t" }, () => "a"];

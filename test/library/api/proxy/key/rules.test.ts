@@ -1,9 +1,9 @@
 // Which key sources count as the same rule, and their limits.
 import { expect, test } from "vitest";
-import { KEY_RULES_MAX } from "../../../../src/common/wire/limits.ts";
-import { METHODS } from "../../../../src/common/wire/methods.ts";
-import type { KeySource } from "../../../../src/library/request/key/reader.ts";
-import { keyRulesOf, keyWarnings } from "../../../../src/library/request/key/rules.ts";
+import { KEY_RULES_MAX } from "../../../../../src/common/wire/limits.ts";
+import { METHODS } from "../../../../../src/common/wire/methods.ts";
+import type { KeySource } from "../../../../../src/library/request/key/reader.ts";
+import { keyRulesOf, keyWarnings } from "../../../../../src/library/request/key/rules.ts";
 
 type Key = KeySource | KeySource[];
 

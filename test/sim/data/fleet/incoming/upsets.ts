@@ -5,7 +5,7 @@
 
 import { utf8ToBytes } from "../../../../../src/common/base/bytes.ts";
 import { expectedOf } from "../../../../../src/library/client/expected-range.ts";
-import { there } from "../../../../there.ts";
+import { there } from "../../../../kit/there.ts";
 import { KEYSPACE } from "../../layout.ts";
 import { type Cut, SERVERS } from "../../links.ts";
 import { lookUp } from "../../operations.ts";
