@@ -30,7 +30,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   "dev restart": "integration/cli/dev-cluster",
   "serve --insecure": "integration/security/three-machines",
   // Its message adds the flag --overrule for each node.
-  "backup resume": "lineage/deleted-keyspaces",
+  "backup resume": "directory/server/lineage/deleted-keyspaces",
 };
 
 const suggestions = allSuggestions();

@@ -11,7 +11,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^npm run sim /, "docs/commands/simulations"],
   [/^npm run bench |^node .* test\/bench\//, "integration/bench/every-scenario"],
   [/^(\w+=\d+ )?npm (test|run fix|run check)/, "cli/bootstrap"],
-  [/^HISTORY=".*" npm test /, "lineage/histories/quick"],
+  [/^HISTORY=".*" npm test /, "directory/server/lineage/histories/quick"],
   [/^npm run verify/, "tiers/selection"],
   [/^npm install /, "integration/api/install"],
   [/^docker /, "integration/deploy/compose"],

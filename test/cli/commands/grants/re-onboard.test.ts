@@ -11,7 +11,8 @@ function demo(): FakeDirectory {
   fake.addKeyspace("demo", ["g", "m"]);
   fake.addNode("n1");
   fake.distrust("1.102.1", "n1");
-  fake.services.moves.acceptStore = () => Promise.resolve(ok({ header: fake.header() }));
+  fake.services.moves.acceptStore = () =>
+    Promise.resolve(ok({ header: fake.header(), storeId: undefined }));
   return fake;
 }
 
