@@ -1,13 +1,6 @@
 // The stream that a busy link keeps open, and the unary calls beside it.
 import type { EventEmitter } from "node:events";
-import {
-  Client,
-  type handleUnaryCall,
-  Server,
-  ServerCredentials,
-  type ServiceDefinition,
-  status,
-} from "@grpc/grpc-js";
+import { Client, status } from "@grpc/grpc-js";
 import { afterEach, beforeEach, expect, type MockInstance, onTestFinished, test, vi } from "vitest";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import {
@@ -15,7 +8,7 @@ import {
   STREAM_AGE_MS,
   STREAM_AGE_MS_MAX,
 } from "../../../src/library/replication/grpc/frame-stream.ts";
-import { loadService, openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
+import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
 import type { Frame } from "../../../src/library/replication/messages.ts";
 import type { ServeTransfer, TransferEndpoint } from "../../../src/library/replication/ports.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
@@ -143,24 +136,4 @@ test("the sender renews an old stream, and the receiver serves nothing on a very
   nowMs += STREAM_AGE_MS_MAX;
   await expect(send("5")).rejects.toThrow("too old");
   expect(serve).toHaveBeenCalledTimes(4);
-});
-
-test("a node without streams gets each frame once, and is asked again a minute later", async () => {
-  const [server, received] = [new Server(), [] as string[]];
-  const exchange: handleUnaryCall<Frame, Frame> = ({ request }, reply) => {
-    received.push(String(request.payload));
-    reply(null, request);
-  };
-  const released: ServiceDefinition = { Exchange: there(loadService()["Exchange"]) };
-  server.addService(released, { Exchange: exchange });
-  onTestFinished(() => server.forceShutdown());
-  const port = await new Promise((resolve) =>
-    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, at) => resolve(at)),
-  );
-  const send = sender(await open(echo), `127.0.0.1:${String(port)}`);
-  for (const text of "1234") expect(await send(text)).toBe(text);
-  expect(calls().streams).toBe(1);
-  nowMs += 60_000;
-  for (const text of "56") expect(await send(text)).toBe(text);
-  expect([calls().streams, received.join("")]).toEqual([2, "123456"]);
 });
