@@ -7,7 +7,7 @@ import type {
   ForwardReply,
   ForwardRequest,
   Hello as ProtoHello,
-} from "../../src/common/wire/generated/peer.ts";
+} from "../../../src/common/wire/generated/peer.ts";
 import {
   forwardAnswerToProto,
   type ForwardedCall,

@@ -6,7 +6,7 @@ import type { SnapshotChunk } from "../../../src/directory/replica/ports.ts";
 import type {
   FetchSnapshotRequest,
   SnapshotChunk as ProtoChunk,
-} from "../../src/common/wire/generated/peer.ts";
+} from "../../../src/common/wire/generated/peer.ts";
 import {
   chunkToProto,
   fetchSnapshotToProto,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Envelope, Message } from "../../../src/directory/raft/messages.ts";
 import { PEER_SERVICE } from "../../../src/directory/net/peer-channel.ts";
 import { decodeFrame, encodeFrame } from "../../../src/directory/net/stream/frames.ts";
-import type { RaftEnvelope } from "../../src/common/wire/generated/peer.ts";
+import type { RaftEnvelope } from "../../../src/common/wire/generated/peer.ts";
 import { envelopeBytes } from "../../../src/directory/net/wire/peer.ts";
 import { Flaw, toSnakeCase } from "../../../src/common/wire/protobuf/codec.ts";
 import { there } from "../../kit/there.ts";

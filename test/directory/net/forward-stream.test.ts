@@ -9,7 +9,7 @@ import type { LogIndex } from "../../../src/common/base/brands.ts";
 import { openPeerChannel } from "../../../src/directory/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../../src/directory/replica/ports.ts";
-import type { ForwardedCommands } from "../../src/common/wire/generated/peer.ts";
+import type { ForwardedCommands } from "../../../src/common/wire/generated/peer.ts";
 import { PEER_PROTOCOL_VERSION } from "../../../src/directory/net/wire/peer.ts";
 import {
   closeAll,

@@ -13,7 +13,7 @@ import {
 } from "../../../src/directory/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../../src/directory/replica/ports.ts";
-import type { ForwardRequest } from "../../src/common/wire/generated/peer.ts";
+import type { ForwardRequest } from "../../../src/common/wire/generated/peer.ts";
 import { forwardToProto } from "../../../src/directory/net/wire/peer-forward.ts";
 import {
   closeAll,

@@ -7,7 +7,11 @@ import type { ServerList } from "../../../src/directory/machine/root/types.ts";
 import type { Envelope } from "../../../src/directory/raft/messages.ts";
 import { openPeerChannel, type PeerChannel } from "../../../src/directory/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
-import type { Hello, PeerFrame, PeerFrame__Output } from "../../src/common/wire/generated/peer.ts";
+import type {
+  Hello,
+  PeerFrame,
+  PeerFrame__Output,
+} from "../../../src/common/wire/generated/peer.ts";
 import {
   append,
   closeAll,

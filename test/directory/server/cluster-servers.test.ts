@@ -8,7 +8,7 @@ import {
   serverListCodec,
 } from "../../../src/directory/machine/root/types.ts";
 import { ClusterServers } from "../../../src/directory/server/groups/cluster-servers.ts";
-import type { Hello__Output } from "../../src/common/wire/generated/peer.ts";
+import type { Hello__Output } from "../../../src/common/wire/generated/peer.ts";
 import { protoToHello } from "../../../src/directory/net/wire/peer-forward.ts";
 import { configOf } from "../../kit/virtual/cluster.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type {
   ServerReflectionRequest,
   ServerReflectionResponse__Output,
-} from "../../../src/common/wire/generated/reflection.ts";
+} from "../../../../src/common/wire/generated/reflection.ts";
 import { messageIn, PUBLIC_PROTOS as loaded } from "../loaded.ts";
 import {
   REFLECTION_PATHS,

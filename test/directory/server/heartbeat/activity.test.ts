@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
 import { MIB } from "../../../../src/common/base/room.ts";
 import type { Beat } from "../../../../src/common/wire/streams/heartbeat.ts";
-import type { NodeActivity } from "../../src/common/wire/generated/messages.ts";
+import type { NodeActivity } from "../../../../src/common/wire/generated/messages.ts";
 import type { HeartbeatNode, HeldRange } from "../../../kit/heartbeat-node.ts";
 import { SHARD, WAIT } from "../../../kit/virtual/cluster.ts";
 import { pass } from "../../../kit/virtual/time.ts";
