@@ -14,7 +14,7 @@ const SCALARS: Record<string, fc.Arbitrary<unknown>> = {
   TYPE_STRING: fc.string({ unit: "grapheme" }),
   TYPE_BYTES: fc.oneof(fc.uint8Array(), fc.constant(new Uint8Array(20_000).fill(7))),
   TYPE_FIXED32: fc.nat({ max: 2 ** 32 - 1 }),
-  TYPE_UINT32: fc.nat({ max: 2 ** 32 - 1 }),
+  TYPE_UINT32: fc.oneof(fc.nat({ max: 2 ** 32 - 1 }), fc.constant(Infinity)),
   TYPE_INT32: fc.integer(),
   TYPE_UINT64: fc.oneof(fc.maxSafeNat(), fc.bigInt(0n, 2n ** 64n - 1n).map(String)),
   TYPE_INT64: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map(String),

@@ -167,7 +167,7 @@ const anyVarint: Codec<unknown> = (field): Field<unknown, Varint> => {
 
 /** Takes a boolean, a number or a decimal string. */
 function writeVarint(writer: Writer, value: unknown): void {
-  const number = Math.trunc(Number(value)) || 0;
+  const number = Number.isFinite(Number(value)) ? Math.trunc(Number(value)) : 0;
   if (number >= 0 && Number.isSafeInteger(number)) return writer.varint(number);
   let rest = BigInt.asUintN(64, BigInt(typeof value === "string" ? value : number));
   for (; rest > 0x7fn; rest >>= 7n) writer.raw(Uint8Array.of(Number(rest & 0x7fn) | 0x80));
