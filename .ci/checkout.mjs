@@ -138,7 +138,7 @@ export function hasConsole() {
   return fs.existsSync(path.join(ROOT, "src/directory/console"));
 }
 
-/** The file names are fixed, because the server has one route for each (admin/console.ts). */
+/** The file names are fixed, because the server has one route for each (admin/server.ts). */
 async function bundleConsole(outDir) {
   const { build } = await import("vite");
   const output = { entryFileNames: "console.js", assetFileNames: "console[extname]" };

@@ -215,9 +215,8 @@ export function checkTests(sources: readonly Source[]): string[] {
 const BARE_SLEEP = /(?<![.\w])(setTimeout\b|(delay|sleep|pause)\()/g;
 
 function mayWait(filePath: string): boolean {
-  return /^test\/(integration|chaos(?!\/history|\/damaged)|bench|kit\/processes|compat\/replay)\//.test(
-    filePath,
-  );
+  if (/^test\/chaos\/(history|damaged-input)\//.test(filePath)) return false;
+  return /^test\/(integration|chaos|bench|kit\/processes|compat\/replay)\//.test(filePath);
 }
 
 // Where and how the work is done is nobody's business who reads the code. Written in pieces, so

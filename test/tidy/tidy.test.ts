@@ -173,7 +173,7 @@ test("no file names the place where it was written", () => {
 
 test("the tests mirror the source, beside the kinds that span it", () => {
   const foldersOf = (top: string): string[] =>
-    filesUnder(root, top).flatMap((file) => /^[^/]+.([^/]+)[/]/.exec(file)?.[1] ?? []);
+    filesUnder(root, top).flatMap((file) => file.split("/").slice(1, -1)[0] ?? []);
   const spanning = "bench chaos compat deploy docs fixtures integration kit private-members sim";
   const expected = [...foldersOf("src"), ...spanning.split(" "), "tidy", "tiers"];
   expect(new Set(foldersOf("test"))).toEqual(new Set(expected));

@@ -134,8 +134,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "docs/build docs/examples proto src/directory/server/features/heartbeat",
-    tests:
-      "integration/foreign/python-node integration/foreign/go-node directory/server/heartbeat/large-node",
+    tests: `integration/foreign/python-node integration/foreign/go-node
+      directory/server/heartbeat/large-node`,
   },
   {
     sources: `docs/examples proto src/directory/server/features/heartbeat

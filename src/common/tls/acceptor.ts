@@ -108,7 +108,8 @@ export class TlsAcceptor {
       if (code === "ERR_SSL_NO_APPLICATION_PROTOCOL") this.#onOtherProtocol?.();
     });
     // Node's server drops `allowPartialTrustChain` and has no option that takes a context. If Node
-    // renames this field, intermediate authorities are rejected, and test/common/tls/chains.test.ts fails.
+    // renames this field, intermediate authorities are rejected, and test/common/tls/chains.test.ts
+    // fails.
     Object.assign(tls, { _sharedCreds: createSecureContext(options) });
     this.#server = { material, tls };
     return tls;

@@ -1,5 +1,6 @@
 // The reference client over a route cache. What follows each signal, case by case, is in
-// test/library/client/routing/signal-table.test.ts; here: that it does so, with all that a node must get.
+// test/library/client/routing/signal-table.test.ts; here: that it does so, with all that a node
+// must get.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";

@@ -239,6 +239,7 @@ describe("a preloaded service", LONG, () => {
     const z = there(fleet.nodes.get("z"));
     const ids = z
       .ranges()
+      .toSorted((a, b) => Buffer.compare(a.span.startKey, b.span.startKey))
       .slice(0, count)
       .map(({ rangeId }) => rangeId);
     StorageNode.add(z, () => ({ releasing: ({ rangeId }) => ids.includes(rangeId) && slow }));

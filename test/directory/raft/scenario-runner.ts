@@ -1,5 +1,6 @@
 /**
- * Runs the scenario scripts of test/directory/raft/scenarios: see the README there for the commands.
+ * Runs the scenario scripts of test/directory/raft/scenarios: see the README there for the
+ * commands.
  *
  * Messages wait on their link, persist steps on their disk, until the script moves them, so each
  * interleaving is spelt out. A script gives the trace that it expects below each command. All

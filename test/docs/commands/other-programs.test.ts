@@ -12,6 +12,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^npm run bench |^node .* test\/bench\//, "integration/bench/every-scenario"],
   [/^(\w+=\d+ )?npm (test|run fix|run check)/, "cli/bootstrap"],
   [/^HISTORY=".*" npm test /, "directory/server/lineage/histories/quick"],
+  [/test\/compat\/replay\//, "compat/replay/replay"],
   [/^npm run verify/, "tiers/selection"],
   [/^npm install /, "integration/api/install"],
   [/^docker /, "integration/deploy/compose"],
@@ -27,8 +28,8 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^protoc |^python3 node\.py |^node client\.mjs /, "integration/foreign/python-node"],
   [/^python3 agent\.py |^node \.\.\/python-node\//, "integration/foreign/redis/operations"],
   [/^go |^\.\/go-node /, "integration/foreign/go-node"],
-  [/^redis-cli /, "importers/redis-cluster"],
-  [/^cockroach /, "importers/cockroach-ranges"],
+  [/^redis-cli /, "cli/importers/redis-cluster"],
+  [/^cockroach /, "cli/importers/cockroach-ranges"],
 ];
 
 const lines = documentedLines("otherProgram");

@@ -1,5 +1,5 @@
-// How the drill changes each setting of a server. test/directory/server/config/drilled.test.ts requires an
-// entry here for every setting.
+// How the drill changes each setting of a server. test/directory/server/config/drilled.test.ts
+// requires an entry here for every setting.
 
 const MIB = 1_048_576;
 

@@ -1,6 +1,7 @@
 /**
  * What anybody who reaches the peer port can send there, to a real server: it is refused, costs
- * little, and the cluster goes on. Hellos with wrong ids are in test/directory/net/peer-network.test.ts.
+ * little, and the cluster goes on. Hellos with wrong ids are in
+ * test/directory/net/peer-network.test.ts.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";

@@ -122,7 +122,8 @@ async function expectHeldBack(one: Host, cause: string, end: () => unknown): Pro
   expect(one.logged("onCrashEnded")).toHaveLength(1);
 }
 
-// Only root can start another user's process. test/cli/sidecar/process-tree.test.ts needs no rights.
+// Only root can start another user's process. test/cli/sidecar/process-tree.test.ts needs no
+// rights.
 if (process.getuid?.() === 0) {
   test("another user's process holds back the next run, but not the sidecar's exit", async () => {
     const script = `setpriv --reuid 65534 sleep 600 & echo $! >> other; exec ${SERVICE}`;

@@ -2,7 +2,8 @@
  * What a replica's fetcher relies on from any SnapshotSource: whole, contiguous bytes of the file
  * that was asked for, and an end, one way or the other.
  *
- * Run on net/ over gRPC (test/directory/net/snapshots.test.ts) and on testing/memory/memory-snapshots.ts.
+ * Run on net/ over gRPC (test/directory/net/snapshots.test.ts) and on
+ * testing/memory/memory-snapshots.ts.
  */
 
 import { afterEach, expect, test } from "vitest";

@@ -2,7 +2,8 @@
  * What raft and its hosts rely on from any Transport and Forwarder. Messages may be lost or
  * delayed; what is delivered is what was sent, by whom it says, to whom it was sent.
  *
- * Run on net/ over gRPC (test/directory/net/conformance.test.ts) and on testing/memory/memory-transport.ts.
+ * Run on net/ over gRPC (test/directory/net/conformance.test.ts) and on
+ * testing/memory/memory-transport.ts.
  */
 
 import { afterEach, expect, test } from "vitest";

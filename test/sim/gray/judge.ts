@@ -104,7 +104,8 @@ function judgeGaps({ samples, beganMs, endedMs }: Observed): void {
 
 /**
  * Property 48: every key is served. A node that cannot keep its leases is left to
- * test/library/api/node/lapsing.test.ts, because these nodes are bare seats, which report no readiness.
+ * test/library/api/node/lapsing.test.ts, because these nodes are bare seats, which report no
+ * readiness.
  */
 function judgeService({ unserved, beganMs, scenario, severity }: Observed): void {
   if (isTooMuch(scenario, severity)) return;

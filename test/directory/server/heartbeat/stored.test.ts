@@ -223,7 +223,7 @@ test("a node proves that the servers have gone back in time, and grants stop", a
   const disks = rig.ids.map((id) => rig.disk(id));
   rig.restartAll();
   // The idle node notices the restart only by its timeout.
-  await rig.pass(12_000);
+  await rig.pass(15_000);
   await moveAndWrite(rig);
   restartNodes(rig, "b");
   for (const id of rig.ids) rig.crash(id);

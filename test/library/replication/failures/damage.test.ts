@@ -1,4 +1,5 @@
-// Stores that report damage, and stores that have been emptied. test/library/level damages real files.
+// Stores that report damage, and stores that have been emptied. test/library/level damages real
+// files.
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
 import { expectedOf } from "../../../../src/library/client/expected-range.ts";

@@ -103,6 +103,8 @@ test.each([
   await addNode(world, "b", 1024 * MIB);
   await world.until(async () => (await diskOf(world, "b").usedBytes()) > 0);
   await world.kill("a");
+  // A page that is still under way would find the disk full, and end the copy at once.
+  await world.pass(100);
   diskOf(world, "b").diskBytes = diskBytes;
   await world.pass(20_000);
   expect(await diskOf(world, "b").usedBytes()).toBeGreaterThan(0);
