@@ -2,7 +2,6 @@
 // finds, Ctrl-C, files and the standard input. gRPC is loaded when a verb connects, not before:
 // every command line reads this file.
 import { createInterface } from "node:readline";
-import { randomUUID } from "node:crypto";
 import { startTimer } from "../common/base/time/long-timer.ts";
 import type { Logger } from "../directory/replica/ports.ts";
 import type { CliContext } from "./context.ts";
@@ -28,15 +27,8 @@ async function connect(context: CliContext): Promise<Connection> {
   const given = findEndpoints(context);
   const tls = tlsOptionsOf(context);
   if (tls !== undefined) await checkCredentials(tls);
-  const { connect: connectTo, resolveEndpoints } = await import("../library/client/grpc/index.ts");
-  const { grpcChannel } = await import("../library/client/grpc/grpc-channel.ts");
-  const endpoints = await resolveEndpoints(given);
-  const client = connectTo(endpoints, {
-    clientId: `cli-${randomUUID()}`,
-    defaultDeadlineMs: context.options.timeoutMs,
-    tls,
-  });
-  return { client, endpoints, tls, channels: (address) => grpcChannel(address, { tls }) };
+  const { openConnection } = await import("./process/open-connection.ts");
+  return openConnection(given, tls, context.options.timeoutMs);
 }
 
 async function ask(question: string): Promise<string | undefined> {
