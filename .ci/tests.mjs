@@ -24,9 +24,7 @@ export async function test(args) {
   if (!isGate) {
     say("not run: the slower tests that a change must pass (npm test -- --gate)");
   } else if (!process.env.CADASTRE_SAMPLE_MAPS) {
-    say(
-      "not run: test/cli/importers/samples (set CADASTRE_SAMPLE_MAPS to a folder of partition maps)",
-    );
+    say("not run: the sample maps (set CADASTRE_SAMPLE_MAPS to a folder of partition maps)");
   }
   say("not run: the soaks, drills and other tests that a release must pass (npm run verify)");
   return printCount([tests, seeds]);
