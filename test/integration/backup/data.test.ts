@@ -19,7 +19,7 @@ import { Pki } from "../../common/tls/pki.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
-const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
+const FRAME = { payload: Buffer.from("hello"), crc32c: 7, hasNoRoom: false };
 
 test("only an admin exports and imports, with a certificate or a token", async () => {
   const pki = await Pki.create();

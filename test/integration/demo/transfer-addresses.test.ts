@@ -8,7 +8,7 @@ import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Pki } from "../../common/tls/pki.ts";
 import { until } from "../../kit/processes/waiting.ts";
 
-const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
+const FRAME = { payload: Buffer.from("hello"), crc32c: 7, hasNoRoom: false };
 const echo = async () => FRAME;
 
 async function open(address: string, bound: string, tls?: TlsFiles) {

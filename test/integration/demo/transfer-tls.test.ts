@@ -17,7 +17,7 @@ import { Publisher } from "../../common/tls/published.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
-const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
+const FRAME = { payload: Buffer.from("hello"), crc32c: 7, hasNoRoom: false };
 
 test("only nodes of the same cluster exchange frames, and each knows the other", async () => {
   const [ours, foreign] = [freshFolder(), freshFolder()];

@@ -10,7 +10,7 @@ import { startRelay } from "./relay.ts";
 import { append, closeAll, connected, id, NOT_LEADER, startServer, until } from "./support.ts";
 
 const pki = await Pki.create();
-const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
+const FRAME = { payload: Buffer.from("hello"), crc32c: 7, hasNoRoom: false };
 const CALL = { group: id.group(1), command: new Uint8Array(1), timeoutMs: 10_000 };
 
 afterEach(closeAll);

@@ -1,7 +1,7 @@
 // Servers of this release meet a cluster of 0.6.0 that is held at version 6. The tests are the
 // steps of one upgrade and run in order.
 import { cp, rm } from "node:fs/promises";
-import { beforeAll, expect, test } from "vitest";
+import { afterEach, beforeAll, expect, test } from "vitest";
 import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
 import type { StatusJson } from "../../../src/directory/admin/status-json.ts";
 import { BINARY, releasedBuild } from "../../kit/processes/builds.ts";
@@ -61,8 +61,13 @@ beforeAll(async () => {
   await untilVersion(6);
   await oldCli.must("keyspace create kept");
   await stopAll();
+  // A second election stores the commit index, so that there is a log to replay at a start.
+  await startAll(OLD, "6");
+  await stopAll();
   for (const id of IDS) await cp(cluster.dataDir(id), savedDir(id), { recursive: true });
 });
+
+afterEach(stopAll);
 
 test.each([
   ["6", "maxClusterVersion holds this server at 6"],
@@ -82,6 +87,19 @@ test.each([
   expect(await storedOnThree()).toEqual(before);
 });
 
+test("a follower's hold is found through a leader without one", async () => {
+  next = { binary: OLD, hold: "6" };
+  await cluster.startServer(1);
+  await startAll(OLD, "", [2]);
+  for (const group of [0, 1]) {
+    await oldCli.run(`cluster transfer-leader --group ${group} --to 2`);
+    await until(async () => (await cluster.leaderOf(group)) === 2, WAIT_MS);
+  }
+  const server = start(BINARY, ["serve", "--config", `${cluster.dataDir(3)}.yaml`]);
+  expect(await server.ended).toMatchObject({ code: 1 });
+  expect(server.stderr()).toMatch(STEP);
+});
+
 test("a server that was down while the version rose catches up with this release", async () => {
   await startAll(OLD, "");
   await untilVersion(7);
@@ -94,21 +112,61 @@ test("a server that was down while the version rose catches up with this release
   expect(await new Verbs(BINARY, cluster.endpoints.slice(2)).must("keyspace list")).toContain(
     "kept",
   );
-  await stopAll();
+});
+
+test("after a crash at version 7, a new server helps an old one to a quorum", async () => {
+  await putBack(...IDS);
+  await startAll(OLD, "");
+  await untilVersion(7);
+  // No election follows the raise, so no server has stored that it is committed.
+  await Promise.all(IDS.map((id) => cluster.kill(id)));
+  for (const wasDown of [false, true]) {
+    if (wasDown) await putBack(3);
+    next = { binary: OLD, hold: "7" };
+    await cluster.startServer(1);
+    // A hold that the cluster has passed stops nothing.
+    await startAll(BINARY, wasDown ? "7" : "6", [3]);
+    await untilVersion(7, [1, 3]);
+    await Promise.all([1, 3].map((id) => cluster.kill(id)));
+  }
 });
 
 test("with a lost member, the others serve nobody until it is removed", async () => {
   await putBack(...IDS);
   await startAll(BINARY, "", [1, 2]);
   const cli = new Verbs(BINARY, cluster.endpoints.slice(0, 2));
-  const [status, listing] = await Promise.all([cli.run("status"), cli.run("keyspace list")]);
+  const [status, listing] = await Promise.all([
+    cli.run("status"),
+    cli.run("keyspace list --timeout 3s"),
+  ]);
   expect(status.exit).toBe(7);
   expect(status.stdout).toContain("the cluster is below version 7, and serves nobody");
   expect(listing.stderr).toMatch(/is at version 6, .* `cadastre cluster remove`/);
   await cli.must("cluster remove 3");
   await untilVersion(SUPPORTED_VERSION, [1, 2]);
   expect(await cli.must("keyspace list")).toContain("kept");
-  await stopAll();
+});
+
+test("a lost member is removed although it holds a placed shard", async () => {
+  const five = await RealCluster.prepare(
+    5,
+    {},
+    {
+      binaryOf: () => next.binary,
+      envOf: () => ({ CADASTRE_MAX_CLUSTER_VERSION: next.hold }),
+    },
+  );
+  next = { binary: OLD, hold: "6" };
+  await five.startServers();
+  await five.waitReady();
+  await new Verbs(OLD, five.endpoints).must("shard move --group 1 --to 3,4,5");
+  await Promise.all(five.servers.map(({ id }) => five.terminate(id)));
+  next = { binary: BINARY, hold: "" };
+  await Promise.all([1, 2, 3, 4].map((id) => five.startServer(id)));
+  await five.waitReady([1, 2, 3, 4]);
+  await five.verbs.must("cluster remove 5");
+  await five.verbs.must("keyspace create served");
+  await five.stop();
 });
 
 test("all servers that start with this release together raise the version", async () => {

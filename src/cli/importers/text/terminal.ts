@@ -6,6 +6,7 @@
 
 import { type FindingList, linesToText } from "../findings.ts";
 import { type Line, peek } from "../lines.ts";
+import { NotTextError } from "../../../common/text/decode.ts";
 
 /** A listing's first line must be among this many lines for the lines before it to be skipped. */
 const PREAMBLE_LINES_MAX = 200;
@@ -50,6 +51,8 @@ const OTHER_NOISE = new RegExp(
 /** A ring has no gaps that would reveal a lost row, so a row is never taken for a prompt. */
 const RING_ROW = /\b(?:Up|Down)\s+(?:Normal|Leaving|Moving)\b|\s-?\d{10,}$/;
 
+const TOKEN_ROW = /\b(?:Normal|Leaving|Moving|Joining|start_token)\b/;
+
 /** The start of a JSON object or list, but not of a log line such as `[2024-01-01] ...`. */
 export const JSON_START: RegExp = /^\{|^\[\s*(?:$|["{[\]])/;
 
@@ -81,12 +84,23 @@ export function isNoise(text: string): boolean {
   return text === "" || PROMPT.test(text) || OTHER_NOISE.test(text);
 }
 
-/** The lines without noise, colours and typographic characters. Indentation is kept. */
+/**
+ * The lines without noise, colours and typographic characters. Indentation is kept. Throws
+ * NotTextError where a byte that did not decode may be the dash of a range or a minus sign.
+ */
 export function* cleanLines(lines: Iterable<Line>): Generator<Line> {
+  let hasMinus = false;
   for (const line of lines) {
     const plain = toPlainText(line.text);
     const text = line.isFragment ? plain : withoutMargins(plain);
     if (!line.isFragment && isNoise(text.trim())) continue;
+    hasMinus ||= /[ :]-\d/.test(text);
+    // A line without plain spaces has no-break ones. A ring's lowest token could hide among those.
+    const mayBeDash = line.text.includes(" ") || (!hasMinus && TOKEN_ROW.test(text));
+    if (mayBeDash && /\ufffd\d/.test(line.text)) {
+      const message = `has a byte that is not UTF-8 before a number in line ${line.number}`;
+      throw new NotTextError(message, "save it as UTF-8");
+    }
     yield text === line.text ? line : { ...line, text };
   }
 }

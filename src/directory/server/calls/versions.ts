@@ -106,7 +106,9 @@ export function requireServed(
   groups: ClusterGroups,
   context: CallContext,
 ): Promise<Refusal | undefined> {
-  return reach(groups, SERVED_VERSION, context, () => refuseUnserved(groups));
+  // An old cluster may wait for its operator, so a caller is told as soon as this server knows.
+  const isOld = (): boolean => !!groups.rootState.cluster && !!groups.root.replica.currentAtMs;
+  return reach(groups, SERVED_VERSION, context, () => refuseUnserved(groups), isOld);
 }
 
 /** It is transient, so that nodes and clients wait for the operator. */
@@ -137,11 +139,12 @@ async function reach(
   version: number,
   context: CallContext,
   refuse: () => Refusal,
+  isFutile?: () => boolean,
 ): Promise<Refusal | undefined> {
   const has = (): true | undefined => groups.rootState.version >= version || undefined;
-  if (has()) return undefined;
   const timeoutMs = Math.min(VERSION_WAIT_MS, context.timeoutMs / 2);
-  if (await waitUntil(groups, { timeoutMs }, has)) return undefined;
+  if (!has()) await waitUntil(groups, { timeoutMs }, () => has() ?? (isFutile?.() || undefined));
+  if (has()) return undefined;
   const unread = await readBarrier(groups.root, context);
   return unread ?? (has() ? undefined : refuse());
 }

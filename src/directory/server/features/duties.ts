@@ -49,7 +49,6 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     lastCall(groups),
     expireAfterMs === undefined ? nodeForgetting(groups) : nodeExpiry(groups, expireAfterMs),
     splitStarter(groups, config.splitAboveRanges ?? 0),
-    shardPlacer(groups, config.shardReplicas ?? 0),
     groups.backups.marker,
   ];
   return [
@@ -57,8 +56,9 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     versionRaiser(groups),
     ...served.map((duty) => onceServed(groups, duty)),
     holdPoll(groups),
-    // A split or a move that is under way ends at any version, or no server could be removed.
+    // Splits end and placed shards move at any version, or a lost server could not be removed.
     splitter(groups),
+    shardPlacer(groups, config.shardReplicas ?? 0),
     shardMover(groups),
     shardsSettingCheck(groups, config.shards),
     holderPoll(groups),

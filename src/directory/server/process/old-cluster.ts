@@ -4,8 +4,9 @@
  * has written or voted, so the release that it replaced still starts on its data.
  */
 
-import type { ServerId } from "../../../common/base/brands.ts";
+import { ROOT_GROUP, type ServerId } from "../../../common/base/brands.ts";
 import { SERVED_VERSION } from "../../../common/base/cluster-version.ts";
+import type { ClusterStatus } from "../../../common/wire/api.ts";
 import type { Envelope } from "../../raft/messages.ts";
 import { askVersion } from "../calls/versions.ts";
 import { PEER_STATUS } from "../features/cluster/status.ts";
@@ -33,22 +34,25 @@ export interface OldClusterPorts {
   readonly fail: (error: OldClusterError) => void;
 }
 
+/** "undecided": nobody holds the version back, and only a leader's commit can show it. */
+type Judgement = "fit" | "unfit" | "undecided" | "unknown";
+
 export class OldClusterGuard {
   readonly #ports: OldClusterPorts;
   /** The messages of each peer that is being asked for its release, or "cleared". */
   readonly #peers = new Map<ServerId, Envelope[] | "cleared">();
+  #hasLoggedRaise: boolean | undefined;
 
   constructor(ports: OldClusterPorts) {
     this.#ports = ports;
   }
 
-  /** False while this server's own hold may be in the way. It fails once its log has shown that. */
+  /** False while this server's own hold may be in the way, which its snapshot will show. */
   mayTakePart(): boolean {
     const { fail, groups } = this.#ports;
     const hold = groups.versionHolds.get(groups.self) ?? SERVED_VERSION;
-    if (hold >= SERVED_VERSION || isServed(groups)) return true;
-    const { appliedIndex, isRestored, replayedIndex } = groups.root.replica;
-    if (isRestored && appliedIndex >= replayedIndex)
+    if (hold >= SERVED_VERSION || this.#hasVersion()) return true;
+    if (groups.root.replica.isRestored)
       fail(new OldClusterError(`maxClusterVersion holds this server at ${hold}`));
     return false;
   }
@@ -57,8 +61,8 @@ export class OldClusterGuard {
   onEnvelope(from: ServerId, envelope: Envelope): void {
     if (!this.mayTakePart()) return;
     const waiting = this.#peers.get(from);
-    if (waiting === "cleared" || isServed(this.#ports.groups)) this.#ports.deliver(from, envelope);
-    else if (waiting === undefined) void this.#judge(from, [envelope]);
+    if (waiting === "cleared" || this.#hasVersion()) this.#ports.deliver(from, envelope);
+    else if (waiting === undefined) void this.#hold(from, [envelope]);
     else if (waiting.length < WAITING_MAX) waiting.push(envelope);
   }
 
@@ -67,27 +71,33 @@ export class OldClusterGuard {
     this.#peers.delete(peer);
   }
 
-  async #judge(peer: ServerId, waiting: Envelope[]): Promise<void> {
-    const { deliver, fail, groups } = this.#ports;
-    this.#peers.set(peer, waiting);
-    const isFit = await this.#isFit(peer);
-    if (this.#peers.get(peer) !== waiting) return;
-    if (isFit === undefined) {
-      this.#peers.delete(peer);
-    } else if (isFit || isServed(groups)) {
-      this.#peers.set(peer, "cleared");
-      for (const envelope of waiting) deliver(peer, envelope);
-    } else {
-      fail(new OldClusterError(`server ${peer} runs an older release in a cluster below it`));
-    }
+  /** After a crash, a server applies the end of its log only when a leader has committed again. */
+  #hasVersion(): boolean {
+    const { groups } = this.#ports;
+    return isServed(groups) || (this.#hasLoggedRaise ??= hasLoggedRaise(groups));
   }
 
-  /** Whether the peer runs this release, or the cluster has the version. undefined: no answer. */
-  async #isFit(peer: ServerId): Promise<boolean | undefined> {
+  async #hold(peer: ServerId, waiting: Envelope[]): Promise<void> {
+    const { deliver, fail } = this.#ports;
+    this.#peers.set(peer, waiting);
+    const judged = await this.#judge(peer);
+    if (this.#peers.get(peer) !== waiting) return;
+    const judgement = this.#hasVersion() ? "fit" : judged;
+    if (judgement === "unfit")
+      return fail(
+        new OldClusterError(`server ${peer} runs an older release in a cluster below it`),
+      );
+    if (judgement === "fit") this.#peers.set(peer, "cleared");
+    else this.#peers.delete(peer);
+    if (judgement !== "unknown") for (const envelope of waiting) deliver(peer, envelope);
+  }
+
+  /** A peer is fit if it runs this release, or if the cluster has the version. */
+  async #judge(peer: ServerId): Promise<Judgement> {
     const { groups, others } = this.#ports;
     const accepted = await askVersion(groups, peer);
-    if (accepted === undefined) return undefined;
-    if (accepted > SERVED_VERSION) return true;
+    if (accepted === undefined) return "unknown";
+    if (accepted > SERVED_VERSION) return "fit";
     // The version may have risen while this server was down, and the peer may lag as well.
     const ids = others().filter((server) => server === peer || groups.isReachable(server));
     const answers = await Promise.all(
@@ -95,11 +105,32 @@ export class OldClusterGuard {
         callPeer(groups, { server, method: PEER_STATUS, request: {} }, STATUS_CALL),
       ),
     );
-    if (answers.some((one) => one.ok && (one.value.clusterVersion ?? 0) >= SERVED_VERSION))
-      return true;
-    const status = answers[ids.indexOf(peer)];
-    if (status?.ok) return (status.value.supportedVersion ?? 0) > SERVED_VERSION;
-    // The first releases give their peers no status.
-    return accepted < SERVED_VERSION ? false : undefined;
+    const statuses = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+    if (statuses.some(({ clusterVersion = 0 }) => clusterVersion >= SERVED_VERSION)) return "fit";
+    if (accepted < SERVED_VERSION || statuses.some(keepsVersionDown)) return "unfit";
+    const own = statuses.find(({ header }) => header.serverId === peer);
+    if (own === undefined) return "unknown";
+    if ((own.supportedVersion ?? 0) > SERVED_VERSION) return "fit";
+    const roots = statuses.flatMap((one) => one.groups.filter(({ group }) => group === ROOT_GROUP));
+    const isCurrent = roots.some(
+      (one) => one.role === "leader" && one.appliedIndex === one.lastIndex,
+    );
+    return isCurrent ? "unfit" : "undecided";
   }
+}
+
+function keepsVersionDown({ supportedVersion = 0, versionHolds = [] }: ClusterStatus): boolean {
+  const holds = versionHolds.map(({ maxClusterVersion }) => maxClusterVersion);
+  return Math.min(supportedVersion, ...holds) < SERVED_VERSION;
+}
+
+/** Such an entry is appended only after every server has accepted the version. */
+function hasLoggedRaise({ root: { replica } }: ClusterGroups): boolean {
+  for (let index = replica.core.lastIndex; index > replica.core.base.index; index--) {
+    const entry = replica.core.entryAt(index);
+    const request = entry?.kind === "command" && replica.machine.decodeRequest(entry.payload);
+    const command = request && request.ok ? request.value.command : undefined;
+    if (command?.kind === "raiseVersion" && command.version >= SERVED_VERSION) return true;
+  }
+  return false;
 }

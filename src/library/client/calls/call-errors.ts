@@ -16,7 +16,7 @@ export interface History {
   lastRefusal: Refusal | undefined;
   /** The last shard that a refusal was about. The last attempt may just meet a dead server. */
   failedShard: string | undefined;
-  /** The last answer of any server, if it said that the credential is not valid at this time. */
+  /** The last answer of any server, if it said what the operator has to mend. */
   denial: Refusal | undefined;
   /** The attempt that was answered. It is noted only for a batch, whose items can still fail. */
   answered?: Pick<Attempt, "address" | "elapsedMs">;
@@ -55,7 +55,8 @@ export function noteRefusal(history: History, refusal: Refusal): void {
   const { address, cause, group } = refusal.metadata;
   history.lastRefusal = refusal;
   if (Number(group) > 0) history.failedShard = group;
-  if (cause === "expired" || cause === "plaintext") history.denial = refusal;
+  if (cause === "expired" || cause === "plaintext" || cause === "clusterVersion")
+    history.denial = refusal;
   // Only an attempt that got no answer names an address.
   else if (address === undefined) history.denial = undefined;
 }

@@ -91,6 +91,17 @@ test("skipped titles are reported, and a damaged line is not also reported as a 
   expect(findingsOf(map, "gap")).toEqual([]);
 });
 
+test.each([
+  ["invented-ring-min-token.txt", " "],
+  ["invented-ring-min-token.txt", "\u00a0"],
+  ["redis/modes/nodes.txt", " "],
+])("%s with the dashes of Windows-1252 and %j is refused", (name, space) => {
+  const text = fixture(name)
+    .replaceAll(/-(?=\d)/g, "\u0096")
+    .replaceAll(" ", space);
+  expect(() => importDetected(Buffer.from(text, "latin1"))).toThrow(/not UTF-8 before a number/);
+});
+
 test("bytes may be cut into chunks anywhere", async () => {
   const texts = fc.string({ unit: fc.constantFrom("a", "é", "語", "😀") });
   const encodings = fc.constantFrom<BufferEncoding>("utf8", "utf16le");

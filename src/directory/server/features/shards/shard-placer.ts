@@ -8,6 +8,7 @@ import { serversOf } from "../../../replica/host.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";
 import { type Duty, rootLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
+import { isServed } from "../../groups/cluster-groups.ts";
 
 const PLAN_EVERY_MS = 250;
 /** A shard that has had no leader for this long is not merely electing one. */
@@ -34,7 +35,9 @@ export function shardPlacer(groups: Serving, replicas: number): Duty {
     const { facts, logger, root, rootState } = groups;
     const { cluster, revision, shardPlacements, split } = rootState;
     const isBehind = root.replica.appliedIndex < root.replica.core.commitIndex;
-    if (cluster === undefined || isBehind) return undefined;
+    // A cluster that has placed a shard has the version for that, even if it does not serve.
+    const mayPlace = isServed(groups) || shardPlacements.size > 0;
+    if (cluster === undefined || !mayPlace || isBehind) return undefined;
     const move = planShardMove({
       shards: new Map(cluster.shardGroups.map((group) => [group, shardPlacements.get(group)])),
       splitting: split === undefined ? [] : [split.parent, split.child],
