@@ -5,6 +5,7 @@ import { BINARY, releasedBuild } from "../../kit/processes/builds.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { placeFor, Site, statusAt, threePlaces, verbsAt } from "./site.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
 
 async function founded(binary = BINARY) {
   const site = new Site();
@@ -12,8 +13,16 @@ async function founded(binary = BINARY) {
   site.binary = binary;
   await site.startAll(old);
   site.binary = BINARY;
-  await verbsAt(...old).must("keyspace create kept --placement manual");
+  const endpoints = old.map(({ grpc }) => grpc);
+  await new Verbs(binary, endpoints).must("keyspace create kept --placement manual");
   return { site, old, next: await threePlaces() };
+}
+
+/** Nobody is granted the range of "kept", which is a notice. */
+function untilSettled(place: Parameters<typeof statusAt>[0]): Promise<void> {
+  return until(async () =>
+    (await statusAt(place)).problems.every(({ kind }) => kind === "rangesUngranted"),
+  );
 }
 
 test("a server that the quorum needs moves, and status names the lists that are behind", async () => {
@@ -45,7 +54,7 @@ test("the stores of 0.4.0 move all at once, but not under another name", async (
   expect((await wrong.ended).code).toBe(1);
   expect(wrong.stderr()).toContain(`belongs to cluster ${clusterId}, and records no name`);
   await site.startAll(next);
-  await until(async () => (await statusAt(next[0])).problems.length === 0);
+  await untilSettled(next[0]);
   expect(await statusAt(next[0])).toMatchObject({ clusterId, keyspaces: [{ name: "kept" }] });
 }, 300_000);
 
@@ -66,7 +75,7 @@ test("a new cluster at the vacated addresses and the moved one leave each other 
   // Each looks for its peers where the twin's servers are now.
   await site.startAll(next);
   expect(twin.log).toContain("two clusters that share an id");
-  await until(async () => (await statusAt(next[0])).problems.length === 0);
+  await untilSettled(next[0]);
   const [ours, theirs] = [await statusAt(next[0]), await statusAt(old[0])];
   expect(ours.clusterId).toBe(theirs.clusterId);
   expect([ours.keyspaces.length, theirs.keyspaces.length]).toEqual([1, 5]);

@@ -26,7 +26,7 @@ export async function statusAt(...places: Place[]) {
   return JSON.parse((await verbsAt(...places).run("status -o json")).stdout) as {
     clusterId: string;
     verdict: string;
-    problems: { cause: string }[];
+    problems: { cause: string; kind: string }[];
     servers: { address: string }[];
     keyspaces: unknown[];
   };

@@ -36,7 +36,7 @@ export interface PeerIds {
   readonly clusterId: string;
   readonly from: ServerId;
   readonly to: ServerId;
-  /** The sender's store, and where it is reached. Releases before 0.5.0 leave them out. */
+  /** The sender's store, and where it is reached. */
   readonly storeUuid?: string | undefined;
   readonly peerAddress?: string | undefined;
 }
@@ -55,7 +55,7 @@ export interface Hello extends PeerIds {
   readonly servers: ServerList | undefined;
   /** What the sender has seen the receiver acknowledge, at most one per group. */
   readonly acknowledged: readonly SeenAcknowledged[];
-  /** The sender serves ForwardMany. Absent from the Hello of the first release. */
+  /** The sender serves ForwardMany. */
   readonly takesForwardMany?: true;
   /** It takes probes on that stream, too. */
   readonly takesProbes?: true;

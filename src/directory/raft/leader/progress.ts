@@ -58,7 +58,7 @@ export class Progress {
   promisedUntilMs: number = -Infinity;
   /** Highest commit index that it has been told, as far as sending tells. */
   toldCommitIndex = 0 as LogIndex;
-  /** As a learner last reported it. Voters, and servers of the first release, report nothing. */
+  /** As a learner last reported it. Voters report nothing. */
   appliedIndex: LogIndex | undefined = undefined;
 
   constructor(peer: ReplicaId, nextIndex: LogIndex) {

@@ -1,6 +1,6 @@
 /**
  * Error texts for moves and range replicas. A grant, split or merge can get some of them, so they
- * use reasons of the first release. The move calls replace BOUNDS_STAY with NO_SUCCESSOR.
+ * use the general reasons. The move calls replace BOUNDS_STAY with NO_SUCCESSOR.
  */
 
 import type { Phrase, Phrases } from "../../calls/refusals.ts";
