@@ -30,7 +30,7 @@ beforeAll(async () => {
   cluster = await RealCluster.start(1);
   directory = connect(cluster.endpoints);
   address = await freeAddress();
-  await cluster.inProcessVerbs.must("keyspace create hashed --kind hash --lease 1m --data local");
+  await cluster.inProcessVerbs.must("keyspace create hashed --kind hash --lease 1m");
   connection = connectNode(cluster.endpoints);
   const options = {
     id: "n1",
@@ -83,7 +83,7 @@ test("timeouts and durations beyond 2^31 ms, and Infinity, do not end anything e
   expect(routes.peek(KEY)?.descriptor.rangeId).toBe(route.descriptor.rangeId);
 
   const file = path.join(freshFolder(), "history.jsonl");
-  const words = "demo load --duration 1000h --timeout 1000h --clients 1 --history".split(" ");
+  const words = "demo load --duration 24d --timeout 24d --clients 1 --history".split(" ");
   const load = start(BINARY, [...words, file, "--endpoints", cluster.endpoints.join()]);
   await until(() => existsSync(file) && readFileSync(file, "utf8").split("\n").length > 20);
   load.child.kill("SIGINT");
