@@ -85,7 +85,8 @@ export function pastRangeWriter(
   let holderNumber = 0;
   return function* ({ listed, statuses }, orders) {
     for (let at = 0; at < statuses.length; at++) {
-      const [row, status] = [listed.rows[at] as number, statuses[at] as RangeStatus];
+      const row = listed.rows[at] as number;
+      const status = statuses[at] as RangeStatus;
       const number = holders.of(status.holder);
       if (number !== holderNumber) yield { kind: "holder", number, first: holders.takeNew()[0] };
       holderNumber = number;

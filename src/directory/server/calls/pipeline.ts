@@ -12,8 +12,7 @@ import type { CallHost, Pipelines, Run, Stage } from "./call-host.ts";
 import { meter } from "./metering.ts";
 import { followSplit } from "./moved-ranges.ts";
 import { askLeader, relayToHolder, requireReplica } from "./routing.ts";
-import { awaitVersion, refuseUnserved } from "./versions.ts";
-import { isServed } from "../groups/cluster-groups.ts";
+import { awaitVersion, isKnownUnserved, refuseUnserved } from "./versions.ts";
 
 /** A call from a client passes all three lists. A stream passes only `refuseStream`. */
 const FROM_CLIENT: readonly Stage[] = [meter, refuseWhileInactive];
@@ -30,10 +29,8 @@ export function composePipelines(
   const handled = byMethod<ApiServices>(({ method }) =>
     (handlers[method] as (server: CallHost) => unknown).bind(undefined, host),
   );
-  // A new cluster has its version before its record, so a stream may wait for both.
   const refuseStream = (): Refusal | undefined =>
-    refuseIfInactive(host) ??
-    (isServed(host) || !host.rootState.cluster ? undefined : refuseUnserved(host));
+    refuseIfInactive(host) ?? (isKnownUnserved(host) ? refuseUnserved(host) : undefined);
   const behind = (stages: readonly Stage[], inner: ApiServices): ApiServices =>
     byMethod((named) => {
       const { row } = named;

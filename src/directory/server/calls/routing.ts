@@ -69,7 +69,8 @@ export const requireReplica: Stage = (next, { row }, host) => {
  * may never reach it. If the leader does not answer in half of the time, this server does.
  */
 export const askLeader: Stage = (next, { row }, host) => {
-  const [{ asksLeader }, relay] = [row, TO_HOLDER.get(row.path)];
+  const { asksLeader } = row;
+  const relay = TO_HOLDER.get(row.path);
   if (asksLeader === undefined || relay === undefined) return next;
   const method: Relay = { ...relay, target: "leader", retry: "never" };
   return async (request, context) => {

@@ -18,7 +18,7 @@ import { failed, ok } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import type { CallContext } from "../../../common/wire/api-services.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
-import { type ClusterGroups, waitUntil } from "../groups/cluster-groups.ts";
+import { isServed, type ClusterGroups, waitUntil } from "../groups/cluster-groups.ts";
 import { callPeer } from "../peers/failover.ts";
 import { binaryCodecs, peerMethod, PLAIN_QUESTION } from "../peers/methods.ts";
 import type { Stage } from "./call-host.ts";
@@ -107,8 +107,14 @@ export function requireServed(
   context: CallContext,
 ): Promise<Refusal | undefined> {
   // An old cluster may wait for its operator, so a caller is told as soon as this server knows.
-  const isOld = (): boolean => !!groups.rootState.cluster && !!groups.root.replica.currentAtMs;
+  const isOld = (): boolean => isKnownUnserved(groups);
   return reach(groups, SERVED_VERSION, context, () => refuseUnserved(groups), isOld);
+}
+
+/** A server that has not confirmed a read may only lag, as after a crash. */
+export function isKnownUnserved(groups: ClusterGroups): boolean {
+  if (isServed(groups) || groups.rootState.cluster === undefined) return false;
+  return groups.root.replica.currentAtMs !== undefined;
 }
 
 /** It is transient, so that nodes and clients wait for the operator. */

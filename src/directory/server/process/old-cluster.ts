@@ -1,7 +1,7 @@
 /**
  * Keeps this server out of a cluster that is below the served version and cannot rise (decision
- * 0144). There it would take the place of a server that still serves. It exits instead, before it
- * has written or voted, so the release that it replaced still starts on its data.
+ * 0144). There it would take the place of a server that still serves. It exits instead, and the
+ * release that it replaced still starts on its data.
  */
 
 import { ROOT_GROUP, type ServerId } from "../../../common/base/brands.ts";
