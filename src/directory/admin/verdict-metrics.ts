@@ -82,7 +82,7 @@ export const VITALS_SERIES: readonly Series[] = [
   {
     name: "cadastre_log_time_held_seconds_total",
     type: "counter",
-    help: "Time for which this leader has let no lease run down, because it was behind.",
+    help: "Time for which this leader has held log time, because it was behind or no node renewed.",
     samples: ({ ownDelay }) => (ownDelay ? [{ labels: {}, value: ownDelay.heldMs / 1_000 }] : []),
   },
   {

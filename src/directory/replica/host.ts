@@ -115,11 +115,13 @@ export class ReplicaHost {
     }
   }
 
-  tick(pace?: Pace, idling?: Idling): void {
+  /** The log time of the `held` groups stands still until the next tick. */
+  tick(pace?: Pace, idling?: Idling, held?: ReadonlySet<GroupId>): void {
     this.#announcedTicks = idling?.sleepTicks ?? 1;
     const takesPart = this.#takesPart();
     for (const replica of this.#replicas.values()) {
-      if (takesPart) replica.tick(pace, idling);
+      const own = pace && held?.has(replica.group) ? { ...pace, holdsTime: true } : pace;
+      if (takesPart) replica.tick(own, idling);
       else replica.expire();
     }
   }

@@ -26,7 +26,7 @@ export interface ReplicaOptions<Request, Answer, Event> {
   readonly slices: ApplySlices;
   readonly logger: Logger;
   readonly send: (to: ReplicaId, message: Message) => void;
-  readonly onApplied: (applied: AppliedEntry<Answer, Event>) => void;
+  readonly onApplied: (applied: AppliedEntry<Answer, Event>, request: Request | undefined) => void;
   /** The machine's state was replaced by a snapshot's: what was read of the former is past. */
   readonly onReplaced: () => void;
   /** The core's role or leader changed, or a leader became ready. */

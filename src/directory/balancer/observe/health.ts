@@ -42,7 +42,8 @@ export function healthOf(source: NodeSource, record: NodeRecord, session: Sessio
  * life: a dead node would be granted its own lapsed ranges again and again.
  */
 function isSilent(source: NodeSource, session: Session): boolean {
-  const { logTimeMs, shard } = source;
+  const { logTimeMs, missingIds, shard } = source;
+  if (missingIds?.has(session.nodeId) === true) return true;
   if (isClosed(shard, session) || isSuperseded(shard, session)) return true;
   // A renewal drops the changes that the node has seen. A range that it released without a
   // successor counts too, because that is what a node does just before it exits.

@@ -34,6 +34,8 @@ export interface Moment {
   readonly logTimeMs: number;
   /** It differs after any change of the root or the shard but a renewal. undefined: not known. */
   readonly stamp?: number;
+  /** While the leader holds log time for silent nodes (law 59): those that are not back. */
+  readonly missingIds?: ReadonlySet<string> | undefined;
 }
 
 /** Whether nothing but time and renewals lies between the moment and the stamp. */

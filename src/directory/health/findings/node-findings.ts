@@ -16,6 +16,7 @@ import type { ShardGroup } from "../../server/groups/cluster-groups.ts";
 import { isOfOtherKeyspaces } from "../../balancer/observe/misplaced.ts";
 import { OWN_STORE_REMEDY } from "../../server/features/moves/stores.ts";
 import { standingReports } from "./unreachable.ts";
+import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 
 const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/reference/replication.md';
 
@@ -108,6 +109,16 @@ export function lateFleetFindings(source: ViewSource): Finding[] {
   return [{ kind: "nodesLate", subject: String(shard.group), cause }];
 }
 
+export function silentFleetFindings(
+  { root, shard }: ViewSource,
+  { silence }: ShardGroup,
+): Finding[] {
+  // An older server could not list a problem of this kind.
+  if (!silence.isTotal || root.version < DURABILITY_VERSION) return [];
+  const cause = "no node could take a range over, so their leases are kept for up to a minute";
+  return [{ kind: "noRenewals", subject: String(shard.group), cause }];
+}
+
 function remedyOf(fault: Fault | undefined): string | undefined {
   if (fault === "foreignStore") return OWN_STORE_REMEDY;
   return fault === "lostData" ? KEEP_THE_DISK : undefined;
@@ -136,9 +147,10 @@ export function misplacedFindings(source: ViewSource): Finding[] {
  * for an operator, so the node must have lost a lease or missed two renewals.
  */
 function isOverdue(
-  { logTimeMs, shard }: ViewSource,
-  { changes, held, standings }: Session,
+  { logTimeMs, missingIds, shard }: ViewSource,
+  { changes, held, nodeId, standings }: Session,
 ): boolean {
+  if (missingIds?.has(nodeId) === true) return true;
   const base = standings.get(BASE_KEYSPACE_ID);
   if (base === undefined || changes.some(({ kind }) => kind === "expired")) return true;
   const intervals = [...held.entries()].flatMap(([keyspaceId, { size }]) =>

@@ -23,6 +23,7 @@ import {
   NODE_STATES,
   nodeFindings,
   type Presence,
+  silentFleetFindings,
 } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
 import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
@@ -88,6 +89,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
         ...awaitedCopyFindings(source),
         ...keyRuleFindings(source, shard),
         ...misplacedFindings(source),
+        ...silentFleetFindings(source, shard),
         ...lateFleetFindings(source),
         ...ofNodes,
       ]).slice(0, ITEMS_MAX),

@@ -15,6 +15,7 @@ export type NodeProblem =
   | "diskLow"
   | "storeFails"
   | "storeReplaced"
+  | "noRenewals"
   | "nodesLate"
   | "nodeSilent"
   | "nodeUnreachable"
@@ -70,6 +71,11 @@ export const NODE_WORDS: Readonly<Record<NodeProblem, Words>> = {
     `the store of ${subject} was replaced`,
     "mount its volume and restart it, while its replicas have other in-sync copies; if the old " +
       `store is gone, accept the new one with \`${commandLine("node re-onboard", [subject])}\``,
+  ],
+  noRenewals: ({ subject }) => [
+    "critical",
+    `no node of shard ${subject} renews its leases`,
+    "check that the nodes run and reach the servers; they get their ranges back when they renew",
   ],
   nodesLate: ({ subject }) => [
     "warning",

@@ -24,7 +24,7 @@ export interface ApplierOptions<Request, Answer, Event> {
   readonly clock: Clock;
   /** Shared by the groups of a server. */
   readonly slices: ApplySlices;
-  readonly onApplied: (applied: AppliedEntry<Answer, Event>) => void;
+  readonly onApplied: (applied: AppliedEntry<Answer, Event>, request: Request | undefined) => void;
   readonly onAnswer: (index: LogIndex, term: Term, answer: Answer | undefined) => void;
   /** An entry that this version cannot read, in one line. Nothing is applied from there on. */
   readonly onUnreadable: (reason: string) => void;
@@ -156,7 +156,7 @@ export class Applier<Request, Answer, Event> {
     }
     const applied = machine.apply({ index, term, timeMs, isSuccession }, request);
     this.#position = { index, term, timeMs };
-    onApplied(applied);
+    onApplied(applied, request);
     onAnswer(index, term, applied.answer);
     this.#waiters.applied(index);
   }

@@ -29,6 +29,8 @@ import type { AddressLog } from "./address-log.ts";
 import type { SummonsLog } from "./summons-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import type { HeldShard, ShardHolders } from "./holders.ts";
+import type { Silence } from "./silence.ts";
+import type { HeldTime } from "../peers/pace/held-time.ts";
 import type { OwnDelay } from "../peers/pace/own-delay.ts";
 import type { ShardMapSource } from "./shard-map.ts";
 import { serversOf } from "../../replica/host.ts";
@@ -48,6 +50,7 @@ export interface ShardGroup {
   readonly addresses: AddressLog;
   readonly summons: SummonsLog;
   readonly counts: OwnershipCounts;
+  readonly silence: Silence;
   /**
    * Calls back soon after what changed a range or an address, an installed snapshot included, once
    * for all that has come meanwhile (beats.ts). The answer stops it.
@@ -88,6 +91,7 @@ export interface ClusterGroups {
   /** What this server asks of its clients now. undefined: it is not crowded. */
   readonly patienceMs: () => number | undefined;
   readonly ownDelay: Readonly<Omit<OwnDelay, "tick">>;
+  readonly heldTime: Readonly<Omit<HeldTime, "tick">>;
   readonly serversDigest: () => number;
   readonly forwarder: Forwarder;
   readonly clock: Clock;

@@ -59,6 +59,7 @@ import { type Bytes, utf8ToBytes } from "../../../common/base/bytes.ts";
 import { crc32c } from "../../../common/base/crc32c.ts";
 import type { ShardRequest } from "../../machine/shard/commands.ts";
 import { ShardMachine } from "../../machine/shard/machine.ts";
+import { Silence } from "./silence.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<
@@ -101,6 +102,7 @@ export interface GroupsOptions {
   readonly logger: Logger;
   readonly pace: PaceGauge;
   readonly ownDelay: ClusterGroups["ownDelay"];
+  readonly heldTime: ClusterGroups["heldTime"];
   /** Makes the seed of each group's election jitter. */
   readonly seed: number;
   readonly onHalt: (reason: string) => void;
@@ -193,6 +195,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     serversDigest: serversDigest(options.servers),
     patienceMs: options.patienceMs ?? (() => undefined),
     ownDelay: options.ownDelay,
+    heldTime: options.heldTime,
     forwarder: options.forwarder,
     clock,
     timers,
@@ -249,15 +252,18 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
   const summons = new SummonsLog(machine.revision);
   let isInbound = false;
   const counts = new OwnershipCounts(machine.revision);
-  const access = startReplica(shared, loaded, machine, {
+  const silence = new Silence();
+  const access: ShardGroup["access"] = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
     packer: shardPacker(),
     elsewhere: () =>
       isElsewhere(groups, group) ? { leader: groups.holders.leaderOf(group) } : undefined,
-    onApplied: ({ revision, events, addressedNodeId, answer, summonedNodeIds }) => {
+    onApplied: ({ revision, events, addressedNodeId, answer, summonedNodeIds }, request) => {
       if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
       history.add(revision, events);
       counts.note({ answer, events, summonedNodeIds }, machine.state);
+      const { isLeaderReady, term } = access.replica.core;
+      silence.noteEntry(machine.state, { answer, request }, isLeaderReady ? term : undefined);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       const { handedOn, inbound, sessions } = machine.state;
       if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);
@@ -289,6 +295,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     addresses,
     summons,
     counts,
+    silence,
     onNews: (run) => news.listen(run),
     horizon: () => news.horizon(history.revision),
     onProgress: (run) => progress.listen(run),

@@ -68,7 +68,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       watches: core.watches(),
       refusedCalls: options.refusedCalls?.(),
       patienceMs: groups.patienceMs(),
-      ownDelay: groups.ownDelay,
+      ownDelay: { waitMs: groups.ownDelay.waitMs, heldMs: groups.heldTime.heldMs },
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
       vitals: core.vitals.own(),

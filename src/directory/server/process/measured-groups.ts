@@ -13,8 +13,10 @@ import { ticksPerSleep } from "../../raft/idle.ts";
 import { serversOf } from "../../replica/host.ts";
 import { accessesOf } from "../features/cluster/operated-group.ts";
 import { Vitals } from "../../health/findings/vitals.ts";
-import type { ClusterGroups } from "../groups/cluster-groups.ts";
+import type { ClusterGroups, ShardGroup } from "../groups/cluster-groups.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
+import type { Led } from "../groups/silence.ts";
+import { HeldTime } from "../peers/pace/held-time.ts";
 import { type LedShard, OwnDelay } from "../peers/pace/own-delay.ts";
 import type { Load } from "../peers/pace/own-time.ts";
 import { PaceGauge } from "../peers/pace/pace-gauge.ts";
@@ -30,7 +32,9 @@ export interface MeasuredGroups extends ServerGroups {
 }
 
 export function startMeasured(
-  options: Omit<GroupsOptions, "pace" | "ownDelay"> & { readonly leaseDelayMs?: () => number },
+  options: Omit<GroupsOptions, "pace" | "ownDelay" | "heldTime"> & {
+    readonly leaseDelayMs?: () => number;
+  },
 ): MeasuredGroups {
   const { clock, config, servers } = options;
   const { self } = servers;
@@ -52,21 +56,35 @@ export function startMeasured(
   // A session without a lease ends too.
   const leaseMs = (): number => Math.min(BASE_DURATION_MS, shortestLeaseMs(started.groups));
   const ownDelay: OwnDelay = new OwnDelay(clock.nowMs(), leaseMs);
-  const started = startGroups({ ...options, pace, ownDelay, store: vitals.store, transport });
+  const heldTime = new HeldTime(clock.nowMs());
+  const started = startGroups({
+    ...options,
+    pace,
+    ownDelay,
+    heldTime,
+    store: vitals.store,
+    transport,
+  });
   started.host.onHeard = (from) => vitals.onHeard(from);
   const tick = (takesPart: boolean, plannedMs: number): void => {
     const { groups, host } = started;
     vitals.tick(plannedMs);
     const usual = pace.tick(loadOf(groups), takesPart, plannedMs);
     const queuedMs = options.leaseDelayMs?.() ?? 0;
-    const holdsTime = ownDelay.tick(ledShards(groups), {
-      nowMs: clock.nowMs(),
+    const nowMs = clock.nowMs();
+    const isBehind = ownDelay.tick(ledShards(groups), { nowMs, plannedMs, queuedMs });
+    const silent = [...groups.shards.values()].filter((one) => one.silence.tick(ledOf(one, nowMs)));
+    const wanted = isBehind
+      ? accessesOf(groups).filter(({ isLeader }) => isLeader)
+      : silent.map(({ access }) => access);
+    const heldGroups = heldTime.tick(
+      wanted.map(({ group }) => group),
+      nowMs,
       plannedMs,
-      queuedMs,
-    });
-    const measured = holdsTime ? { ...usual, holdsTime } : usual;
+    );
+    for (const { access, silence } of silent) if (!heldGroups.has(access.group)) silence.end();
     const sleepTicks = pace.allowSleep(takesPart && host.isIdle ? ticksPerSleep(config.raft) : 1);
-    host.tick(measured, { sleepTicks });
+    host.tick(usual, { sleepTicks }, heldGroups);
   };
   return { ...started, pace, vitals, tick };
 }
@@ -92,6 +110,12 @@ function ledShards({ shards }: ClusterGroups): LedShard[] {
     led.push({ group: access.group, lastIndex: core.lastIndex, appliedIndex });
   }
   return led;
+}
+
+function ledOf({ access, counts, state }: ShardGroup, nowMs: number): Led | undefined {
+  const { leaderTimeMs: logTimeMs, term } = access.replica.core;
+  if (logTimeMs === undefined) return undefined;
+  return { state, term, logTimeMs, nowMs, stamp: counts.changes + counts.otherChanges };
 }
 
 /** Entries count too, since peers bring requests. Large entries and reads count as several. */

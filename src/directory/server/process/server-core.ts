@@ -48,7 +48,7 @@ const LEASE_TERM_BYTES = 96;
 
 export interface ServerCoreOptions extends Omit<
   GroupsOptions,
-  "onRootApplied" | "onDigestMark" | "servers" | "pace" | "ownDelay"
+  "onRootApplied" | "onDigestMark" | "servers" | "pace" | "ownDelay" | "heldTime"
 > {
   /** By default what the configuration says, and the root. */
   readonly servers?: ClusterServers;

@@ -71,7 +71,7 @@ export class Servers {
   /** For how long the running servers have held log time. */
   get heldMs(): number {
     const { cluster } = this;
-    return cluster.runningIds.reduce((ms, id) => ms + cluster.core(id).groups.ownDelay.heldMs, 0);
+    return cluster.runningIds.reduce((ms, id) => ms + cluster.core(id).groups.heldTime.heldMs, 0);
   }
 
   /** Every server may use this share of a core. */

@@ -20,12 +20,7 @@ import {
 import type { EventHistory } from "../../../fanout/history.ts";
 import { termsOf } from "../../../machine/shard/keyspaces/deletion.ts";
 import { countsFor, latestOf } from "../../../machine/shard/leases/leases.ts";
-import {
-  BASE_DURATION_MS,
-  type Extension,
-  type Session,
-  type ShardState,
-} from "../../../machine/shard/state.ts";
+import type { Extension, Session, ShardState } from "../../../machine/shard/state.ts";
 import {
   type Owner,
   type RangeRecord,
@@ -38,6 +33,7 @@ import type { ListedRange, ListedSpan, Report } from "./report.ts";
 import type { Listing, View } from "./token.ts";
 import { candidates } from "../../../fanout/filter.ts";
 import { OwnerIndex } from "../../../fanout/owner-index.ts";
+import { emptyIntervalMs } from "../../groups/silence.ts";
 
 /** More changes of one kind would not fit into a report. */
 const CHANGES_MAX = 4_000;
@@ -48,7 +44,6 @@ export const PART_BYTES: number = 640 * 1024;
 const ITEM_BYTES = 140;
 /** What a copy adds to its range, with two long tickets and the longest address. */
 const COPY_BYTES = 700;
-const LARGE_FLEET_SESSIONS = 1_000;
 export const FIRST_PAGE: Listing = { keyspaceId: 0, key: EMPTY_BYTES, mustRepeat: false };
 
 export interface ReportSource {
@@ -213,14 +208,6 @@ export class Reporter {
   #leftMs(deadlineMs: number): number {
     return Math.max(0, Math.floor(deadlineMs - this.#source.state.timeMs));
   }
-}
-
-/**
- * A session without a lease only shows that its node is alive. In a large fleet it is renewed less
- * often, but often enough that the planner does not take the node for silent.
- */
-function emptyIntervalMs({ sessions }: ShardState): number {
-  return Math.floor(BASE_DURATION_MS * (sessions.size > LARGE_FLEET_SESSIONS ? 0.6 : 1 / 3));
 }
 
 function bytesOf({ endKey, startKey }: Span): number {

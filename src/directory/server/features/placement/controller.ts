@@ -71,7 +71,7 @@ export class PlacementController {
 
   /** The state as it is now. Reading it does not disturb the plans. */
   source(): ViewSource {
-    const { access, counts, state } = this.shard;
+    const { access, counts, silence, state } = this.shard;
     const nowMs = this.#groups.clock.nowMs();
     const { observations } = this.#planner;
     const logTimeMs =
@@ -85,6 +85,7 @@ export class PlacementController {
       nowMs,
       logTimeMs,
       stamp: root.revision + counts.otherChanges + counts.changes,
+      missingIds: silence.missingIds,
       advisor: this.#advisor,
       cursors: new Map(),
       readiness: isLeaderReady ? this.#readiness : undefined,

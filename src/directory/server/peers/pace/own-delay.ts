@@ -1,5 +1,5 @@
 /**
- * Tells when a leader is behind with its renewals, and holds its log time then (law 51). A renewal
+ * Tells when a leader is behind with its renewals, so that it holds its log time (law 51). A renewal
  * waits for the event loop, for its turn among the calls, and for its entry to be applied. These
  * waits are measured on the clock, so they also show a CPU limit and followers that are behind.
  * What the nodes do is no evidence, because nodes that are silent together may be dead.
@@ -12,10 +12,6 @@ import { GRACE_MS } from "../../../../common/base/time/lease-timing.ts";
 const LEASE_SHARE = 1 / 5;
 /** A shorter wait never does. */
 const WAIT_MS_MIN = 500;
-/** A leader may be behind for ever, and dead nodes must still lose their ranges. */
-export const HOLD_MS_MAX = 60_000;
-/** It takes so many times as long to earn a hold back, which bounds the share of held time. */
-const EARNING_FACTOR = 4;
 
 /** A shard with sessions that this server leads. */
 export interface LedShard {
@@ -35,15 +31,12 @@ interface Tick {
 export class OwnDelay {
   /** How long a renewal waited at the last tick. 0 if this server leads no shard with sessions. */
   waitMs = 0;
-  /** How long log time has been held since the start. */
-  heldMs = 0;
   readonly #shortestLeaseMs: () => number;
   /** By shard, oldest first: the last index at each tick, until it has been applied. */
   #unapplied = new Map<GroupId, readonly { readonly index: number; readonly atMs: number }[]>();
   #tickedAtMs: number;
   /** The present or the last stretch in which it was behind, with its longest wait. */
   #spell = { fromMs: -Infinity, untilMs: -Infinity, worstMs: 0 };
-  #leftMs = HOLD_MS_MAX;
 
   constructor(nowMs: number, shortestLeaseMs: () => number) {
     this.#tickedAtMs = nowMs;
@@ -57,7 +50,7 @@ export class OwnDelay {
     return isLasting ? Math.round(worstMs) : undefined;
   }
 
-  /** Returns whether log time stands still until the next tick. */
+  /** Returns whether it is behind. */
   tick(led: readonly LedShard[], { nowMs, plannedMs, queuedMs }: Tick): boolean {
     const passedMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
@@ -66,16 +59,7 @@ export class OwnDelay {
     this.waitMs = led.length === 0 ? 0 : Math.max(passedMs - plannedMs, queuedMs, nowMs - oldestMs);
     if (this.waitMs >= WAIT_MS_MIN && this.waitMs >= LEASE_SHARE * this.#shortestLeaseMs())
       this.#extendSpell(nowMs);
-    if (led.length === 0 || nowMs >= this.#spell.untilMs) {
-      this.#leftMs = Math.min(HOLD_MS_MAX, this.#leftMs + passedMs / EARNING_FACTOR);
-      return false;
-    }
-    if (this.#leftMs <= 0) return false;
-    // Log time gains at most two intervals in a tick, so that is all that a hold takes from it.
-    const takenMs = Math.min(passedMs, 2 * plannedMs);
-    this.#leftMs -= takenMs;
-    this.heldMs += takenMs;
-    return true;
+    return led.length > 0 && nowMs < this.#spell.untilMs;
   }
 
   /** The renewals that nodes have kept back come only after the late answers, so a spell lasts. */
