@@ -23,13 +23,12 @@ import { isolate } from "./choose/policies/isolate.ts";
 import { repairCopies } from "./choose/policies/repair.ts";
 import { rescue } from "./choose/policies/rescue.ts";
 import { failOverManual, placeUnowned } from "./choose/policies/place-unowned.ts";
-import { hasLargeOutage, Takers } from "./choose/takers.ts";
 import { queueForTurns } from "./choose/turn-demands.ts";
 import type { Readiness } from "./observe/readiness/readiness.ts";
 import { Observations } from "./observe/observations.ts";
-import type { Step } from "./step.ts";
+import type { Grant, Step } from "./step.ts";
 import { Agenda, type Picture } from "./view/agenda/agenda.ts";
-import type { ViewSource } from "./view/read-cluster.ts";
+import type { GrantQueue, ViewSource } from "./view/read-cluster.ts";
 import { isAway } from "./view/read-node.ts";
 import type { ClusterView } from "./view/cluster.ts";
 
@@ -64,6 +63,8 @@ export interface RoundView extends Picture {
 
 export interface Choice {
   readonly steps: readonly Step[];
+  /** The grants that leave through the window. undefined: the plan has not looked for any. */
+  readonly queued: readonly Grant[] | undefined;
   /** The plan is unfinished, and the next round should begin after this time. */
   readonly dueInMs: number | undefined;
 }
@@ -74,7 +75,6 @@ export class Planner {
   readonly #readiness: Readiness;
   readonly #advisor: LoadAdvisor;
   readonly #agenda = new Agenda();
-  readonly #takers = new Takers();
   readonly #dueAtMs = new Map<Policy, number>();
   #cursors = new Map<number, Bytes>();
   #moversSeenAtMs = -Infinity;
@@ -104,8 +104,8 @@ export class Planner {
   }
 
   /** Step 2. `wideStamp` changes with everything that may concern more than one keyspace. */
-  view(state: ViewSource, wideStamp: number): RoundView {
-    const source = { ...state, cursors: new Map(this.#cursors), skipsAbsent: true };
+  view(state: ViewSource, wideStamp: number, queue: GrantQueue): RoundView {
+    const source = { ...state, queue, cursors: new Map(this.#cursors), skipsAbsent: true };
     const { cluster, copies } = this.#agenda.open(source, wideStamp, this.#round);
     return { source, cluster, copies };
   }
@@ -113,12 +113,8 @@ export class Planner {
   /** Step 3. The caller carries the steps out. */
   choose({ cluster, copies, source }: RoundView): Choice {
     const { cursors } = source;
-    const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep, takers: this.#takers };
+    const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep };
     const round = { number: this.#round++, source, copies, ...kept };
-    const mayPause = cluster.keyspaces.some(
-      (one) => one.unownedCount > 0 && hasLargeOutage(cluster, one),
-    );
-    this.#takers.beginPlan(source, mayPause && this.#agenda.lateNodes.pausesGrants(source));
     const draft = plan(cluster, round, this.#dueAtMs);
     const { isPaced, steps, waiting } = draft;
     queueForTurns(source, draft);
@@ -131,7 +127,8 @@ export class Planner {
     // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
     if (!isPaced) this.#cursors = cursors;
     const waitMs = waiting.size > 0 ? Math.floor(cluster.nodes.size / NODES_PER_MS) : undefined;
-    return { steps, dueInMs: isPaced || isSearching ? 0 : waitMs };
+    const queued = draft.queuing.size > 0 ? draft.queued : undefined;
+    return { steps, queued, dueInMs: isPaced || isSearching ? 0 : waitMs };
   }
 
   /** This server may not plan now. When it may again, it starts with every keyspace. */

@@ -21,6 +21,15 @@ export const TUNING = {
   drainMovesMax: 256,
   /** Unowned ranges granted by one plan. */
   grantsMax: 1_000,
+  /** A cluster can serve this many nodes that are all granted something at once. */
+  unqueuedNodesMax: 100,
+  /** The ranges of so many nodes are an ordinary failover, which waits for nobody. */
+  failedNodesMax: 2,
+  /** Grants that one plan queues. Rounds are rarer in a large fleet, so each plans more. */
+  queuedPerNode: 4,
+  queuedPerPlanMin: 2_000,
+  /** Grants that wait in the queue. Beyond them, a plan would be old when its turn came. */
+  queuedMax: 100_000,
   /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
   comparisonsMax: 200_000,
   /** With more sessions the rounds are so rare that each must grant the full number of ranges. */

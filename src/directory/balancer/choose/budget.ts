@@ -95,15 +95,18 @@ export class Budget {
   /** Each search has its own time and grants, so that a long one cannot starve the next. */
   startSearch(): void {
     this.#comparisons = 0;
-    this.grantsLeft = this.#unpacedGrantsMax();
+    this.grantsLeft = this.#directGrantsMax();
   }
 
-  /** Paced grants reach few nodes, so a plan has its full number of them in any fleet. */
-  allowPacedGrants(): void {
-    this.grantsLeft += TUNING.grantsMax - this.#unpacedGrantsMax();
+  /** Queued grants reach few nodes at a time, so a plan may have many of them in any fleet. */
+  allowQueuedGrants(queuedCount: number): void {
+    const { queuedMax, queuedPerNode, queuedPerPlanMin } = TUNING;
+    const count = Math.max(queuedPerPlanMin, queuedPerNode * this.#cluster.nodes.size);
+    this.#comparisons = 0;
+    this.grantsLeft = Math.min(count, queuedMax - queuedCount);
   }
 
-  #unpacedGrantsMax(): number {
+  #directGrantsMax(): number {
     if ((this.#source?.shard.sessions.size ?? 0) > TUNING.smallPlansSessionsMax)
       return TUNING.grantsMax;
     return Math.min(TUNING.grantsMax, TUNING.comparisonsMax / this.#cluster.nodes.size);

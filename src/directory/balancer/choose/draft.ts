@@ -12,7 +12,6 @@ import { isOptional } from "../observe/readiness/asks.ts";
 import { isMassLoss } from "../view/rules/eligibility.ts";
 import { copySharesOf, Shares } from "../view/shares.ts";
 import { changesOwner, type Grant, type Step } from "../step.ts";
-import type { Takers } from "./takers.ts";
 import {
   type ClusterView,
   type KeyspaceView,
@@ -30,8 +29,6 @@ export interface Round {
   readonly advisor?: LoadAdvisor;
   /** Kept from round to round, so that balancing by count can take short turns. */
   readonly sweep?: Sweep | undefined;
-  /** Kept from round to round. Without it, no grant waits for other nodes. */
-  readonly takers?: Takers;
 }
 
 /** A range that is expected to go back to its home. */
@@ -49,6 +46,9 @@ const DEFERRED_MAX = 4_000;
 
 export class Draft {
   readonly steps: Step[] = [];
+  /** The keyspaces whose grants wait in the queue, and those grants. They are not in `steps`. */
+  readonly queuing: Set<KeyspaceView> = new Set();
+  readonly queued: Grant[] = [];
   readonly round: Round;
   readonly budget: Budget;
   /** This leaves out the keyspaces that a restore holds back. */
@@ -66,7 +66,7 @@ export class Draft {
   readonly busy: Set<Data> = new Set();
   /** The keyspaces with steps left out, because their nodes have yet to see many earlier grants. */
   readonly paced: Set<KeyspaceView> = new Set();
-  /** The keyspaces whose unowned ranges were read, and wait until more nodes can take them. */
+  /** The keyspaces whose unowned ranges were read, and are left to the next plan. */
   readonly waiting: Set<string> = new Set();
   /** By node id: the hand-overs that wait for its turn to restart. `owners` counts them as made. */
   readonly awaitingTurns: Map<string, { keyspace: string; isOptional: boolean }> = new Map();
@@ -97,7 +97,8 @@ export class Draft {
     }
     const verdict = this.budget.take(keyspace, step);
     if (verdict === "refused") return false;
-    if (verdict === "paced") this.paced.add(keyspace);
+    if (step.kind === "grant" && this.queuing.has(keyspace)) this.queued.push(step);
+    else if (verdict === "paced") this.paced.add(keyspace);
     else this.steps.push(step);
     if (step.kind === "split" || step.kind === "merge") return true;
     const data = keyspace.hasLocalData ? "local" : "other";
@@ -134,9 +135,8 @@ export class Draft {
     return false;
   }
 
-  /** Balancing waits too, or its hand-overs would keep the nodes busy. */
-  awaitNodes({ hasLocalData, name }: KeyspaceView): void {
-    this.waiting.add(name);
+  /** Its unowned ranges wait. So does balancing, or its hand-overs would keep the nodes busy. */
+  awaitGrants({ hasLocalData }: KeyspaceView): void {
     this.#urgent.add(hasLocalData ? "local" : "other");
   }
 

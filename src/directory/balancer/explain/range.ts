@@ -22,10 +22,9 @@ import {
   ruleAgainst,
 } from "../view/rules/eligibility.ts";
 import { Shares } from "../view/shares.ts";
-import { hasLargeOutage } from "../choose/takers.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../view/cluster.ts";
 import { TUNING } from "../tuning.ts";
-import { judgeUnowned, type UnownedVerdict } from "../view/rules/unowned.ts";
+import { hasLargeOutage, judgeUnowned, type UnownedVerdict } from "../view/rules/unowned.ts";
 
 export interface Explanation {
   readonly reason: string;
@@ -112,7 +111,7 @@ function explainUnowned(
   verdict: UnownedVerdict,
 ): Explanation {
   const turn = hasLargeOutage(cluster, keyspace)
-    ? "; so many ranges lack an owner that it may have to wait its turn, or for late nodes"
+    ? "; so many ranges lack an owner that it may have to wait its turn"
     : "";
   switch (verdict.kind) {
     case "return":

@@ -99,9 +99,11 @@ export interface KeyspaceView {
   readonly quiet?: Quiet | undefined;
   /** An operator has stopped its balancing. Failover, repair and drains go on. */
   readonly heldBy?: "pause" | "adviseOnly" | undefined;
-  /** By node: its ranges once the hand-overs that are under way have ended. */
+  /** By node: its ranges once the queued grants and the hand-overs under way are done. */
   readonly counts: ReadonlyMap<string, number>;
   readonly unownedCount: number;
+  /** Those of them whose grants are planned, and wait in the queue. */
+  readonly queuedCount?: number;
   /** Those of them that are parked, or wait for a node on which they are kept apart. */
   readonly withheldCount?: number;
   /** How much longer the nodes have to gather after an outage. */
@@ -125,6 +127,10 @@ export interface KeyspaceView {
     | undefined;
   /** Whether the ranges that a stopping owner serves must wait until the target has room. */
   readonly isStopPaced?: (owner: NodeView, to: NodeView) => boolean;
+}
+
+export function rangeCountOf({ counts, queuedCount = 0, unownedCount }: KeyspaceView): number {
+  return [...counts.values()].reduce((a, b) => a + b, unownedCount - queuedCount);
 }
 
 export interface Quiet {

@@ -34,6 +34,13 @@ import { isWithheld } from "./rules/unowned.ts";
 /** Ranges that one plan looks through for unowned ones: a few milliseconds. */
 const SCAN_LOOKS_MAX = 20_000;
 
+/** The grants that are planned and not in the log yet. A plan counts them as made. */
+export interface GrantQueue {
+  readonly rangeIds: ReadonlySet<string>;
+  /** By keyspace id, and then by node id. */
+  readonly counts: ReadonlyMap<number, ReadonlyMap<string, number>>;
+}
+
 export interface ViewSource extends Moment {
   readonly observations: Observations;
   /** By keyspace id: where the search for unowned ranges goes on. Reading `unowned` moves it. */
@@ -56,6 +63,8 @@ export interface ViewSource extends Moment {
   readonly readiness?: Readiness | undefined;
   /** For a dry run: plan as if the balancer were not paused, advise-only or paced. */
   readonly ignoresHolds?: boolean;
+  /** For a plan. Without it, no grant waits for other nodes. */
+  readonly queue?: GrantQueue;
   /** For a plan: list only the nodes that agenda/present-nodes.ts chooses. */
   readonly skipsAbsent?: boolean;
 }
@@ -158,7 +167,7 @@ interface Tally {
  * Fills in the tallies of these keyspaces, and answers how many of their ranges are on the move.
  */
 function countRanges(
-  { readiness, shard }: ViewSource,
+  { queue, readiness, shard }: ViewSource,
   tallies: ReadonlyMap<number, Tally>,
 ): Pick<ClusterView, "movesUnderWay" | "askCounts"> {
   for (const { held, nodeId } of shard.sessions.values()) {
@@ -167,6 +176,8 @@ function countRanges(
       if (slots !== undefined) tallies.get(id)?.counts.set(nodeId, slots.size);
     }
   }
+  for (const [id, queued] of queue?.counts ?? [])
+    for (const [nodeId, count] of queued) add(tallies.get(id)?.counts, nodeId, count);
   let movesUnderWay = 0;
   const handOver = ({ keyspaceId, status }: RangeSlot, toId: string): boolean => {
     const tally = tallies.get(keyspaceId);
@@ -202,6 +213,7 @@ function keyspaceView(source: ViewSource, keyspace: Keyspace, tally: Tally): Key
   const own = adviseOnly ? "adviseOnly" : undefined;
   const heldBy = pausedUntilMs(source.root) === undefined ? own : "pause";
   const { homes, outages } = source.observations;
+  const queued = source.queue?.counts.get(keyspaceId)?.values() ?? [];
   return {
     name,
     partInShard: spansEqual(keyspace.ranges.span, WHOLE_SPAN) ? undefined : source.shard.group,
@@ -213,6 +225,7 @@ function keyspaceView(source: ViewSource, keyspace: Keyspace, tally: Tally): Key
     minInSync: minInSyncOf(source.shard, keyspaceId),
     counts: tally.counts,
     unownedCount: keyspace.unownedCount,
+    queuedCount: [...queued].reduce((a, b) => a + b, 0),
     gatheringMs: Math.max(
       outages.gatheringMs(keyspaceId, source.nowMs),
       source.observations.returns.awaitedMs(source),
@@ -278,12 +291,14 @@ function* rangesNamed(
 }
 
 function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<RangeView> {
-  const { cursors } = source;
+  const { cursors, queue } = source;
   const { keyspaceId } = keyspace.terms;
   let looks = 0;
   for (const slot of keyspace.ranges.valuesFrom(cursors.get(keyspaceId) ?? EMPTY_BYTES)) {
     const isLast = looks++ === SCAN_LOOKS_MAX;
     if (!isLast && slot.status.owner !== undefined) continue;
+    if (!isLast && queue?.counts.has(keyspaceId) && queue.rangeIds.has(slot.record.rangeId))
+      continue;
     if (!cursors.has(keyspaceId)) thinOut(cursors, (id) => !source.shard.keyspaces.has(id));
     cursors.set(keyspaceId, slot.record.startKey);
     if (isLast) return;

@@ -13,7 +13,13 @@
 
 import type { CopiesView } from "./copies.ts";
 import { type Cost, isLess, Ranking } from "./ranking.ts";
-import type { ClusterView, KeyspaceView, NodeView, Quiet } from "./cluster.ts";
+import {
+  type ClusterView,
+  type KeyspaceView,
+  type NodeView,
+  type Quiet,
+  rangeCountOf,
+} from "./cluster.ts";
 
 interface Ranked {
   readonly keyspace: KeyspaceView;
@@ -94,7 +100,7 @@ export class Shares {
   }
 
   #perWeight(keyspace: KeyspaceView, nodes: readonly NodeView[]): number {
-    const all = [...keyspace.counts.values()].reduce((a, b) => a + b, keyspace.unownedCount);
+    const all = rangeCountOf(keyspace);
     return all / nodes.reduce((sum, node) => sum + this.#weightOf(keyspace, node), 0);
   }
 

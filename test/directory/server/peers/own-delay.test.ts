@@ -1,12 +1,14 @@
 // When a leader holds its log time, and for how long (law 51).
 import { expect, test } from "vitest";
-import { HOLD_MS_MAX, OwnDelay } from "../../../../src/directory/server/peers/pace/own-delay.ts";
+import { HeldTime, HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
+import { OwnDelay } from "../../../../src/directory/server/peers/pace/own-delay.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
 
 const TICK_MS = 50;
 
 function leaderWith(leaseMs = 10_000) {
   const delay = new OwnDelay(0, () => leaseMs);
+  const held = new HeldTime(0);
   const appendedAtMs: number[] = [];
   let nowMs = 0;
   /** Appends an entry at each tick, and returns the time for which log time was held. */
@@ -19,11 +21,12 @@ function leaderWith(leaseMs = 10_000) {
       const lastIndex = appendedAtMs.push((nowMs += turnMs));
       const appliedIndex = appendedAtMs.findLastIndex((atMs) => nowMs - atMs >= commitMs) + 1;
       const led = leads ? [{ group: SHARD, lastIndex, appliedIndex }] : [];
-      if (delay.tick(led, { nowMs, plannedMs: TICK_MS, queuedMs })) heldMs += turnMs;
+      const isBehind = delay.tick(led, { nowMs, plannedMs: TICK_MS, queuedMs });
+      if (held.tick(isBehind ? [SHARD] : [], nowMs, TICK_MS).has(SHARD)) heldMs += turnMs;
     }
     return heldMs;
   };
-  return { delay, run };
+  return { delay, held, run };
 }
 
 test("a leader that is busy or throttled, and still commits promptly, holds nothing", () => {
@@ -60,9 +63,10 @@ test("a server that leads no shard with sessions is never behind", () => {
 });
 
 test("a leader that stays behind is named, holds time for a minute, and earns it back", () => {
-  const { delay, run } = leaderWith();
+  const { delay, held, run } = leaderWith();
   expect(run(300_000, { commitMs: 3_050 })).toBe(HOLD_MS_MAX);
-  expect(delay).toMatchObject({ heldMs: HOLD_MS_MAX, lastingWaitMs: 3_000, waitMs: 3_000 });
+  expect(held.heldMs).toBe(HOLD_MS_MAX);
+  expect(delay).toMatchObject({ lastingWaitMs: 3_000, waitMs: 3_000 });
   run(41_000);
   expect(delay.lastingWaitMs).toBeUndefined();
   expect(run(60_000, { commitMs: 3_050 })).toBeCloseTo(10_000, -3);

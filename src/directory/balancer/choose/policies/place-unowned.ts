@@ -12,46 +12,50 @@ import {
 } from "../../view/rules/eligibility.ts";
 import { Shares } from "../../view/shares.ts";
 import type { Grant } from "../../step.ts";
-import { hasLargeOutage, type Takers, TAKERS_MAX } from "../takers.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../../view/cluster.ts";
 import { TUNING } from "../../tuning.ts";
-import { judgeUnowned } from "../../view/rules/unowned.ts";
+import { hasLargeOutage, judgeUnowned } from "../../view/rules/unowned.ts";
 
 /** So many neighbouring ranges still go to different nodes. */
 const NEIGHBOURS = 4;
+/** A fleet of up to so many nodes gets a new map in turns, range by range. */
+const DEALT_NODES_MAX = 16;
 
 export function placeUnowned(draft: Draft): void {
   const { budget, cluster, round } = draft;
-  const keyspaces = draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0));
+  const { queue } = round.source ?? {};
+  for (const one of cluster.keyspaces) if (one.queuedCount) draft.awaitGrants(one);
+  const keyspaces = draft.inTurn(
+    ({ queuedCount = 0, unownedCount, withheldCount = 0 }) =>
+      unownedCount > queuedCount + withheldCount,
+  );
   const large = keyspaces.filter((one) => hasLargeOutage(cluster, one));
   const count = large.reduce((sum, { unownedCount }) => sum + unownedCount, 0);
-  const paced = round.takers !== undefined && count > budget.grantsLeft ? large : [];
-  // Ordinary failovers come first, and the large ones take turns.
-  const first = (round.number ?? 0) % Math.max(1, paced.length);
-  const ordinary = keyspaces.filter((one) => !paced.includes(one));
-  for (const keyspace of [...ordinary, ...paced.slice(first), ...paced.slice(0, first)]) {
-    if (budget.grantsLeft <= 0) return;
-    if (keyspace === paced[first]) budget.allowPacedGrants();
-    place(draft, keyspace, paced.includes(keyspace) ? round.takers : undefined);
+  const queuing = count + (queue?.rangeIds.size ?? 0) > budget.grantsLeft && queue ? large : [];
+  // Ordinary failovers come first and skip the queue, and the large ones take turns.
+  for (const keyspace of keyspaces) if (!queuing.includes(keyspace)) place(draft, keyspace);
+  if (queue === undefined || queuing.length === 0) return;
+  budget.allowQueuedGrants(queue.rangeIds.size);
+  const first = (round.number ?? 0) % queuing.length;
+  for (const keyspace of [...queuing.slice(first), ...queuing.slice(0, first)]) {
+    draft.queuing.add(keyspace);
+    place(draft, keyspace);
   }
 }
 
-/** With `takers`, the grants are paced. */
-function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined): void {
+function place(draft: Draft, keyspace: KeyspaceView): void {
   const { budget, owners } = draft;
+  if (budget.grantsLeft <= 0) return;
+  const isQueued = draft.queuing.has(keyspace);
   const eligible = eligibleNodes(draft.cluster, forNewRanges(keyspace));
   if (eligible.length === 0 && !keyspace.hasLocalData) return;
-  // Reading the ranges takes long, and too few could be granted.
-  if (takers?.hasPlanned === false && takers.room < NEIGHBOURS) return draft.awaitNodes(keyspace);
   const grant = (reason: Grant["reason"], range: RangeView, to: NodeView | undefined): void => {
-    if (to === undefined) return;
-    if (takers?.mayReach(to.nodeId) === false) draft.awaitNodes(keyspace);
-    else if (draft.grant(keyspace, reason, range, to)) takers?.add(to.nodeId);
+    if (to !== undefined) draft.grant(keyspace, reason, range, to);
   };
   const free: RangeView[] = [];
   const heirs = new Map<RangeView, readonly NodeView[]>();
   for (const range of keyspace.unowned) {
-    if (free.length + heirs.size >= budget.grantsLeft || (takers && !budget.spend(0))) break;
+    if (free.length + heirs.size >= budget.grantsLeft || (isQueued && !budget.spend(0))) break;
     const verdict = judgeUnowned(draft.cluster, keyspace, range);
     if (verdict.kind === "return") grant("return", range, verdict.node);
     else if (verdict.kind === "apart") grant("failover", range, verdict.node);
@@ -64,30 +68,24 @@ function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined)
     grant("failover", range, draft.lightest(keyspace, range, heirs.get(range) ?? []));
   if (free.length === 0) return;
   const isNewMap = free.length >= budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
-  if ((isNewMap || takers) && eligible.length > TAKERS_MAX) {
-    const hasAssigned = assignToFew(draft, keyspace, eligible, free.filter(suitsAnyNode));
-    if (hasAssigned && isNewMap) return;
-  }
+  if ((isNewMap || isQueued) && eligible.length > DEALT_NODES_MAX)
+    assignToFew(draft, keyspace, eligible, free.filter(suitsAnyNode));
   const targetsOf = bestTargets(keyspace, eligible);
-  const shareOf = takers && owners.sharesOf(keyspace, eligible);
   let rankingsLeft = Math.ceil(TUNING.comparisonsMax / draft.cluster.nodes.size);
   let ranked: readonly NodeView[] | undefined;
   for (const range of draft.inOrder(keyspace, free)) {
     if (budget.hasStep(range.rangeId)) continue;
     const targets = targetsOf(range);
     // A grant compares all the nodes, unless it has the same choice as the one before.
-    if ((targets !== ranked || shareOf) && --rankingsLeft < 0) return draft.awaitNodes(keyspace);
-    ranked = targets;
-    // A paced grant follows the counts, which say how many nodes must be reached.
-    let to = takers ? owners.lightest(keyspace, targets) : draft.lightest(keyspace, range, targets);
-    if (to && shareOf && !takers.mayReach(to.nodeId)) {
-      // More ranges cost little at a node that gets some anyway, if it need not give them back.
-      const least = owners.count(keyspace, to.nodeId);
-      const hasRoom = (node: NodeView): boolean =>
-        owners.count(keyspace, node.nodeId) <= Math.max(least, shareOf(node) - 2);
-      to = targets.find((node) => takers.isPlanned(node.nodeId) && hasRoom(node));
-      if (to === undefined) return draft.awaitNodes(keyspace);
+    if (targets !== ranked && --rankingsLeft < 0) {
+      draft.waiting.add(keyspace.name);
+      return draft.awaitGrants(keyspace);
     }
+    ranked = targets;
+    // A queued grant follows the counts, because the loads do not show the others in the queue.
+    const to = isQueued
+      ? owners.lightest(keyspace, targets)
+      : draft.lightest(keyspace, range, targets);
     grant(reasonFor(range), range, to);
   }
 }
@@ -97,38 +95,29 @@ function reasonFor({ epoch }: RangeView): Grant["reason"] {
 }
 
 /**
- * Gives many ranges to a few nodes, and to none beyond its share. Returns false when only the
- * remainder is left, which goes to the lightest nodes.
+ * Gives many ranges to a few nodes, and to none beyond its share, because each node that is reached
+ * costs calls. The remainder is left for the lightest nodes.
  */
 function assignToFew(
   draft: Draft,
   keyspace: KeyspaceView,
   eligible: readonly NodeView[],
   free: readonly RangeView[],
-): boolean {
-  const { takers } = draft.round;
-  const room = takers?.room ?? TAKERS_MAX;
-  const few: { readonly node: NodeView; left: number }[] = [];
+): void {
+  const turns: { readonly node: NodeView; left: number }[] = [];
   let unplaced = free.length;
   for (const [node, lack] of draft.owners.lacking(keyspace, fittest(keyspace, eligible))) {
-    if (room < NEIGHBOURS) {
-      draft.awaitNodes(keyspace);
-      return true;
-    }
+    if (unplaced === 0) break;
     const left = Math.min(lack, unplaced, Math.ceil(free.length / NEIGHBOURS));
-    few.push({ node, left });
+    turns.push({ node, left });
     unplaced -= left;
-    if (unplaced === 0 || few.length === room) break;
   }
-  if (few.length === 0) return false;
-  if (unplaced > 0) draft.awaitNodes(keyspace);
-  for (const range of free) {
-    const next = few.shift();
-    if (next === undefined) break;
-    if (draft.grant(keyspace, reasonFor(range), range, next.node)) takers?.add(next.node.nodeId);
-    if (--next.left > 0) few.push(next);
+  for (const [at, range] of free.entries()) {
+    const next = turns[at];
+    if (next === undefined) return;
+    draft.grant(keyspace, reasonFor(range), range, next.node);
+    if (--next.left > 0) turns.push(next);
   }
-  return true;
 }
 
 /** In a manual keyspace, only a range with replicas or one in mid-cutover is granted again. */

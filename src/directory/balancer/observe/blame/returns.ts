@@ -2,6 +2,7 @@
  * The return of a fleet that has lost its leases without dying (law 51). The first node to come
  * back would get every range, and give them back one by one. So while the same processes keep
  * returning, ranges wait for their owners. Nodes that have died never begin such a wait.
+ * A fleet for which log time was held counts too, since it may take longer to return than that.
  */
 
 import type { Ending, Moment, Run } from "../processes.ts";
@@ -14,12 +15,14 @@ const AWAITED_MS = 5_000;
 interface Loss {
   readonly run: Run;
   readonly atMs: number;
+  /** The run's last sign of life before it. */
+  readonly aliveAtMs: number;
   /** A node with a new session can take ranges only once it has renewed. */
   state: "lost" | "begun" | "renewed";
 }
 
 export class Returns {
-  /** By node id: the runs that have lately ended without a farewell. */
+  /** By node id: the runs that have lately ended without a farewell, or been silent together. */
   readonly #losses = new Map<string, Loss>();
   #awaitedUntilMs = -Infinity;
 
@@ -30,13 +33,20 @@ export class Returns {
 
   /** Returns the nodes that have now come back from a loss which most of the fleet has shared. */
   observe(
-    { logTimeMs }: Moment,
+    { logTimeMs, missingIds }: Moment,
     endings: readonly Ending[],
     runs: ReadonlyMap<string, Run>,
   ): string[] {
-    for (const run of endings.flatMap((one) => (one.isClean ? [] : one.runs)))
-      if (run.downUntilMs === undefined)
-        this.#losses.set(run.nodeId, { run, atMs: logTimeMs, state: "lost" });
+    const lose = (run: Run): void => {
+      if (run.downUntilMs !== undefined) return;
+      const { aliveAtMs, nodeId } = run;
+      this.#losses.set(nodeId, { run, atMs: logTimeMs, aliveAtMs, state: "lost" });
+    };
+    for (const run of endings.flatMap((one) => (one.isClean ? [] : one.runs))) lose(run);
+    for (const nodeId of missingIds ?? []) {
+      const run = runs.get(nodeId);
+      if (run !== undefined && this.#losses.get(nodeId)?.state !== "lost") lose(run);
+    }
     const returnedIds: string[] = [];
     let hasNews = false;
     let keptCount = runs.size;
@@ -47,8 +57,9 @@ export class Returns {
       if (isReplaced || logTimeMs - loss.atMs > MEMORY_MS) this.#losses.delete(nodeId);
       else if (run !== undefined) keptCount--;
       if (!this.#losses.has(nodeId) || run === undefined || run.isOver) continue;
+      if (run === loss.run && run.aliveAtMs === loss.aliveAtMs) continue;
       const state = run.aliveAtMs > run.startMs ? "renewed" : "begun";
-      if (loss.state === "lost") returnedIds.push(nodeId);
+      if (loss.state === "lost" && loss.run.isOver) returnedIds.push(nodeId);
       hasNews ||= state !== loss.state;
       loss.state = state;
     }

@@ -19,7 +19,6 @@ import { TUNING } from "../../tuning.ts";
 import { isUnchanged } from "../../observe/processes.ts";
 import type { ClusterView } from "../cluster.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../read-cluster.ts";
-import { LateNodes } from "./late-nodes.ts";
 import { Settlement } from "./settled.ts";
 
 export const AGENDA_TUNING = {
@@ -63,7 +62,6 @@ interface Seen {
 
 export class Agenda {
   readonly sweep: Sweep = { evenCount: 0 };
-  readonly lateNodes: LateNodes = new LateNodes();
   #awake = new Set<number>();
   /** By keyspace id. The one that was examined longest ago is first. */
   readonly #resting = new Map<number, Counts<ReadonlyMap<string, number> | undefined>>();
@@ -128,7 +126,6 @@ export class Agenda {
     if (isQuiet && nowMs - before.atMs < AGENDA_TUNING.msPerSession * shard.sessions.size)
       return false;
     const upIds = upNodeIds(source);
-    this.lateNodes.note(source, upIds);
     this.#seen = { stamp, ownStamp: source.stamp, atMs: nowMs, upIds };
     const areSame =
       before?.upIds.length === upIds.length && upIds.every((id, at) => id === before.upIds[at]);

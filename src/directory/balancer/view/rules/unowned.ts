@@ -14,7 +14,14 @@ import {
   type Rules,
   serves,
 } from "./eligibility.ts";
-import type { ClusterView, NodeView, RangeView } from "../cluster.ts";
+import {
+  type ClusterView,
+  type KeyspaceView,
+  type NodeView,
+  rangeCountOf,
+  type RangeView,
+} from "../cluster.ts";
+import { TUNING } from "../../tuning.ts";
 
 export type UnownedVerdict =
   | { readonly kind: "return"; readonly node: NodeView }
@@ -40,6 +47,14 @@ export function judgeUnowned(
   const { suspects } = range;
   const apart = suspects && judgeSuspect(cluster, keyspace, range, suspects);
   return apart ?? judgeHome(cluster, keyspace, range) ?? judgeByHolder(cluster, keyspace, range);
+}
+
+/** Whether a large fleet lacks more of the keyspace's ranges than a failover explains. */
+export function hasLargeOutage({ nodes }: ClusterView, keyspace: KeyspaceView): boolean {
+  if (nodes.size <= TUNING.unqueuedNodesMax) return false;
+  const { unownedCount, withheldCount = 0 } = keyspace;
+  const share = Math.ceil(rangeCountOf(keyspace) / nodes.size);
+  return unownedCount - withheldCount > TUNING.failedNodesMax * share;
 }
 
 /** Whether the suspects stay without an owner for now. Those with local data wait for no host. */

@@ -19,6 +19,7 @@ import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Schedule, Work } from "../../groups/duty-runner.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { Executor } from "./executor.ts";
+import { GrantWindow } from "./grant-window.ts";
 import { logAborts, moveUpkeep } from "./move-upkeep.ts";
 import { RootContact } from "./root-contact.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
@@ -48,6 +49,7 @@ export class PlacementController {
   readonly #advisor: LoadAdvisor;
   readonly #surplus = new SurplusCopies();
   readonly #planner: Planner;
+  readonly #window: GrantWindow;
   readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
   #lastUpkeep: { readonly atMs: number; readonly logTimeMs: number } | undefined;
   #schedule: Schedule | undefined;
@@ -58,6 +60,8 @@ export class PlacementController {
   /** The stamp at which the shard was last found to know all that it needs of the registry. */
   #syncedStamp: number | undefined;
   #restsUntilMs = -Infinity;
+  /** The last round has read the ranges of a large outage. */
+  #hasQueued = false;
 
   constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
     this.#groups = groups;
@@ -67,6 +71,11 @@ export class PlacementController {
     this.#advisor = new LoadAdvisor(() => loadsOf(groups, shard));
     this.#planner = new Planner(this.#readiness, this.#advisor);
     this.executor = new Executor(shard, this.#advisor, logger);
+    this.#window = new GrantWindow({
+      source: () => this.source(),
+      start: (source, steps) => this.executor.start(source, steps),
+      onNews: shard.onNews,
+    });
   }
 
   /** The state as it is now. Reading it does not disturb the plans. */
@@ -94,8 +103,14 @@ export class PlacementController {
     return source;
   }
 
-  /** This runs on every tick, even during a round, because the ages of ranges derive from it. */
-  noteRevision(): undefined {
+  /** This runs on every tick, even during a round. */
+  tick(): undefined {
+    this.#noteRevision();
+    this.#window.advance();
+  }
+
+  /** The ages of ranges derive from this. */
+  #noteRevision(): void {
     this.#planner.observations.noteRevision(this.shard.state.revision, this.#groups.clock.nowMs());
   }
 
@@ -108,7 +123,7 @@ export class PlacementController {
       return undefined;
     }
     const work = this.#startRound(schedule);
-    if (size > TUNING.unspacedSessionsMax) {
+    if (size > TUNING.unspacedSessionsMax || this.#hasQueued) {
       const gapMs = Math.min(MEASURED_GAP_MS_MAX, LENGTHS_PER_GAP * (clock.nowMs() - startMs));
       this.#restsUntilMs = startMs + Math.max(size / NODES_PER_MS, gapMs);
     }
@@ -117,10 +132,12 @@ export class PlacementController {
 
   #startRound(schedule: Schedule): Work {
     const { history, state } = this.shard;
-    this.noteRevision();
+    this.#hasQueued = false;
+    this.#noteRevision();
     this.#observe(this.source());
     if (!this.#contact.check(this.#groups.clock.nowMs())) {
       this.#planner.rest();
+      this.#window.clear();
       return undefined;
     }
     const steps = this.#nextSteps();
@@ -182,10 +199,12 @@ export class PlacementController {
     this.#syncedStamp = stamp;
     const bars = nextBar(source).map((command) => this.executor.submit(command));
     const wideStamp = root.revision + this.shard.counts.otherChanges;
-    const view = this.#planner.view(source, wideStamp);
-    const { dueInMs, steps } = this.#planner.choose(view);
+    const view = this.#planner.view(source, wideStamp, this.#window);
+    const { dueInMs, queued, steps } = this.#planner.choose(view);
     if (dueInMs !== undefined) this.#schedule?.dueIn(dueInMs);
     const started = this.executor.start(view.source, steps);
+    this.#hasQueued = queued !== undefined;
+    this.#window.add(source, queued ?? []);
     return [...bars, ...started, ...this.#keepUp(view.source, view.copies)];
   }
 

@@ -42,7 +42,7 @@ function pauseEnder(groups: ClusterGroups): Duty {
 export function placements(groups: ClusterGroups, logger: Logger): Placements {
   const controllers = groups.perShard((shard) => new PlacementController(groups, shard, logger));
   const where = (): PlacementController[] => [...controllers.values()];
-  const ages: Duty<PlacementController> = { where, next: (one) => one.noteRevision() };
+  const ticks: Duty<PlacementController> = { where, next: (one) => one.tick() };
   const rounds: Duty<PlacementController> = {
     where,
     everyMs: IDLE_MS,
@@ -62,7 +62,7 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
       const controller = defined(controllers.get(access.group), "the controller was made first");
       return () => controller.source();
     }),
-    duties: [pauseEnder(groups), ages, rounds],
+    duties: [pauseEnder(groups), ticks, rounds],
     metrics: () =>
       where()
         .filter(({ shard }) => !shard.isPlaceholder)

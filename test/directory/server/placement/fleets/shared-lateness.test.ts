@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../../../src/common/base/brands.ts";
 import { createServerCore } from "../../../../../src/directory/server/process/server-core.ts";
-import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/own-delay.ts";
+import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/held-time.ts";
 import { SHARD } from "../../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 import { Site } from "../../../../sim/gray/overload/site.ts";
@@ -59,7 +59,8 @@ test("one node that comes back waits only briefly for the dead", LONG, async () 
   await site.pass(15_000);
   site.nodes[0]?.clock.resume();
   for (const { clock } of site.nodes.slice(1)) clock.kill();
-  expect(await site.pass(10_000, () => site.servedCount === site.rangeCount)).toBe(true);
+  // The hold lasts for 5 s more, and then what was left of the leases has to pass (law 59).
+  expect(await site.pass(5_000 + 5_500, () => site.servedCount === site.rangeCount)).toBe(true);
 });
 
 test(
