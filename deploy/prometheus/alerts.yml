@@ -214,6 +214,13 @@ groups:
         annotations:
           summary: "Shard {{ $labels.subject }} does not answer."
           runbook: docs/operate/runbook.md#cadastreshardsilent
+      - alert: CadastreNoRenewals
+        expr: max by (job, subject) (cadastre_problems{kind="noRenewals"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No storage node of shard {{ $labels.subject }} renews its leases."
+          runbook: docs/operate/runbook.md#cadastrenorenewals
       - alert: CadastreNodeSilent
         expr: max by (job, subject) (cadastre_problems{kind="nodeSilent"})
         for: 1m

@@ -95,6 +95,46 @@ export class Faults {
     });
   }
 
+  /**
+   * Every owner is paused or cut off, and the operators rest, since their acts would end the hold.
+   * Its leader may be replaced meanwhile. Then half of the owners return, and the rest when all heals.
+   */
+  planStall(afterMs: number): void {
+    const { channels, clock, servers, trace } = this.#world;
+    if (this.#shape.fleetStall !== true) return;
+    clock.after(afterMs, () => {
+      if (this.#isOver) return;
+      const { clients, prng, processes } = this.#world;
+      const stallMs = Math.max(...this.#shape.leaseDurationsMs) + 3_000 * prng.nextFraction();
+      trace.say("fault: the fleet stalls");
+      for (const client of clients) this.#pause(client.clock, stallMs);
+      for (const [at, owner] of processes.entries()) {
+        const isCut = prng.chance(0.5);
+        if (!isCut) owner.clock.pause();
+        for (const { address } of isCut ? servers.all : []) channels.cut(owner, address, "silent");
+        clock.after(stallMs, () => {
+          if (this.#isOver || at % 2 === 1) return;
+          if (!isCut) owner.clock.resume();
+          for (const { address } of servers.all) channels.heal(owner, address);
+        });
+      }
+      clock.after(stallMs * (0.6 + 0.4 * prng.nextFraction()), () => this.#disturbHold());
+    });
+  }
+
+  #disturbHold(): void {
+    const { prng, servers, trace } = this.#world;
+    const holder = servers.running.find(
+      ({ process }) => process?.core?.groups.shards.get(SHARD)?.silence.missingIds,
+    );
+    if (this.#isOver || holder === undefined) return;
+    trace.count("holds");
+    if (prng.chance(0.5)) return;
+    trace.count("holdLeaderFaults");
+    if (prng.chance(0.5)) servers.kill(holder);
+    else this.#cut(linksBetween(servers.ids, (id) => id === holder.id));
+  }
+
   /** Nothing more is broken; what was begun is left to whoever heals. */
   end(): void {
     this.#isOver = true;

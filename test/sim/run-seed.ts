@@ -163,6 +163,7 @@ class SeedSimulation {
     this.#reach("begun");
     this.#faults.planLast(0.8 * FAULTY_MS);
     this.#faults.planAbsence();
+    this.#faults.planStall(0.25 * FAULTY_MS);
   }
 
   #startActors(): void {

@@ -74,6 +74,7 @@ export const PART_BYTES = [100, 250, 600, undefined];
 
 const BUSY_SHARE = 0.3;
 const ABSENT_SHARE = 0.15;
+const STALL_SHARE = 0.2;
 const PLACEMENT_SHARE = 0.35;
 
 export type FaultName = (typeof FAULTS)[number] | (typeof UNBOUND_FAULTS)[number];
@@ -107,6 +108,8 @@ export interface Shape {
   readonly lastFault?: FaultName | undefined;
   /** One owner stands still for so long that its session ends, which other faults seldom do. */
   readonly absentOwner?: boolean;
+  /** All owners fall silent together, so that the leader holds log time (law 59). */
+  readonly fleetStall?: boolean;
   /** Beside the manual keyspaces there are some that the cluster places (placement-run.ts). */
   readonly placement?: boolean;
   /** Set if Heartbeat nodes run beside the library's. */
@@ -142,7 +145,8 @@ export function drawShape(prng: Prng, chosen: Chosen = {}): Shape {
   const absentOwner = prng.chance(ABSENT_SHARE);
   if (chosen.heartbeats === true)
     return { ...chosenShape, absentOwner, heartbeats: { partBytes: prng.pick(PART_BYTES) } };
-  return { ...chosenShape, absentOwner, placement: prng.chance(PLACEMENT_SHARE) };
+  const placement = prng.chance(PLACEMENT_SHARE);
+  return { ...chosenShape, absentOwner, placement, fleetStall: prng.chance(STALL_SHARE) };
 }
 
 function drawFreely(prng: Prng, { clocks, mode }: Chosen): Shape {

@@ -15,6 +15,7 @@ const CONDITIONS: Readonly<Record<string, (shape: Shape) => Partial<Shape>>> = {
   dueTrouble: () => ({ dueTrouble: 0 }),
   lastFault: () => ({ lastFault: undefined }),
   absentOwner: () => ({ absentOwner: false }),
+  fleetStall: () => ({ fleetStall: false }),
   slowReplay: () => ({ replayMs: 0 }),
   badPeerLinks: () => ({ peers: PERFECT_LINKS }),
   badClientLinks: () => ({ channels: PERFECT_CHANNELS }),

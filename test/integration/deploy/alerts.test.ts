@@ -71,6 +71,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["LinkImpaired", problem("linkCut")],
   ["ClusterSlow", problem("clusterSlow", "disks")],
   ["ShardSilent", problem("shardSilent")],
+  ["NoRenewals", problem("noRenewals")],
   ["NodeSilent", problem("nodeSilent")],
   ["NodeDown", problem("nodeDown")],
   ["NodeUnready", problem("nodeUnready")],

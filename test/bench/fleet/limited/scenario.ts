@@ -1,6 +1,6 @@
 /**
  * Fleets whose servers have a CPU limit of twice what their idle leader uses. They lose the leader
- * in three ways, and come back from a slowdown and a pause. etcd then gets the same limit.
+ * in three ways, and come back from a slowdown and two pauses. etcd then gets the same limit.
  */
 
 import { there } from "../../../kit/there.ts";
@@ -63,9 +63,17 @@ const COLUMNS: readonly Column[] = [
     what: "after a slowdown or a pause, until all ranges are served; 60 means not at all",
     unit: "s",
     against,
-    floor: atMost(30),
-    aim: atMost(10),
-    isOf: (fault) => !(fault in SIGNALS),
+    floor: atMost(10),
+    aim: atMost(1),
+    isOf: (fault) => fault === "slowed" || fault === "paused",
+    figure: ({ recoveryS }) => recoveryS,
+  },
+  {
+    suffix: "-stall",
+    what: "after a pause of 90 s, which ends every session, until all ranges are served",
+    unit: "s",
+    against,
+    isOf: (fault) => fault === "stalled",
     figure: ({ recoveryS }) => recoveryS,
   },
   {

@@ -13,7 +13,7 @@ import type { Counts } from "../node-steps.ts";
 import { CpuLimit } from "./cpu-limit.ts";
 import type { Rig } from "./rigs.ts";
 
-export const FAULTS = ["killed", "frozen", "stopped", "slowed", "paused"] as const;
+export const FAULTS = ["killed", "frozen", "stopped", "slowed", "paused", "stalled"] as const;
 export type Fault = (typeof FAULTS)[number];
 
 /** The faults of the leader, which must cost no lease. */
@@ -34,6 +34,8 @@ const TIMES = {
   leaderless: 20,
   slowed: 30,
   paused: 15,
+  /** It outlasts the minute for which a leader holds log time, and the lease after that. */
+  stalled: 90,
   /** A fleet has recovered once it has served everything for a whole lease. */
   steady: 10,
   recoveryMax: 60,
@@ -108,7 +110,7 @@ export async function runTrial(setting: Setting, rig: Rig, fault: Fault, share: 
     await watchFor(ms("slowed"));
     for (const limit of limits.values()) limit.share = share;
   } else {
-    await rig.nodes.pauseFor(ms("paused"));
+    await rig.nodes.pauseFor(ms(fault === "stalled" ? fault : "paused"));
     // A stretch that included the pause would hide the burst after it.
     samples[0] = { ...there(samples[0]), atMs: performance.now() };
   }

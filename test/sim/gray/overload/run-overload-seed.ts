@@ -1,7 +1,7 @@
 /**
  * One seed in which a fleet meets an overload, on servers whose work takes time (law 51).
  *
- *   npm run sim -- --overload --seeds 32                                  every scenario once
+ *   npm run sim -- --overload --seeds 33                                  every scenario once
  *   npm run sim -- --overload --fault kill+slow --severity 0.5 --seed 1   the messages, by kind
  */
 
@@ -14,7 +14,7 @@ import { must } from "../../properties/must.ts";
 import { SeedFailure } from "../../runner/seed-failure.ts";
 import { LEASE_MS } from "../shape.ts";
 import { Site } from "./site.ts";
-import { lasting, OVERLOADS, type Trigger, TRIGGERS } from "./triggers.ts";
+import { lasting, OVERLOADS, stall, type Trigger, TRIGGERS } from "./triggers.ts";
 
 /** Servers treat a fleet of more than 100 as a large one. */
 const NODE_COUNT = 120;
@@ -33,6 +33,8 @@ const EXPIRY_MS = 2_000;
 const SLOW_NODE = { roundTripMs: 9_000, foundWithinMs: 90_000 };
 const BLAMES = new Set(["nodeUnready", "nodeCrashing", "releaseSuspect", "rangeSuspect"]);
 const LINE_MS = 2_000;
+
+type Cause = Trigger | "stall";
 
 export interface OverloadOptions {
   /** The scenario's name. By default consecutive seeds take the scenarios in turn. */
@@ -95,15 +97,15 @@ class OverloadRun {
     must(site.lapses.length === 0, 65, "leases lapse before any fault");
     if (name === "dead-zone") await this.#loseZone();
     else if (name === "slow-node") await this.#slowOneNode();
-    else await this.#overload(name.split("+") as Trigger[]);
+    else await this.#overload(name.split("+") as Cause[]);
   }
 
-  async #overload(triggers: readonly Trigger[]): Promise<void> {
+  async #overload(triggers: readonly Cause[]): Promise<void> {
     const { site } = this;
     const all = triggers.map(async (trigger, at) => {
       await lasting(site, at * this.#prng.nextFraction() * 30_000);
       this.#say(`${trigger} begins`);
-      await TRIGGERS[trigger](site);
+      await (trigger === "stall" ? stall : TRIGGERS[trigger])(site);
       this.#say(`${trigger} is over`);
     });
     await site.servers.cluster.clock.run(() => Promise.all(all), 300_000);
@@ -122,12 +124,16 @@ class OverloadRun {
       await site.pass(500);
     }
     this.#say(`the fleet was back after ${((unservedAtMs - endedMs) / 1_000).toFixed(1)} s`);
-    const isLeaderFault = triggers.length === 1 && !["slow", "pause"].includes(triggers.join());
+    const isLeaderFault =
+      triggers.length === 1 && !["slow", "pause", "stall"].includes(triggers.join());
     must(!isLeaderFault || site.lapses.length === 0, 65, `${site.lapses.length} leases lapsed`);
     const endedCount = site.wires.sent.filter(
       ({ atMs, kind }) => kind === "openSession" && atMs > this.#beganMs,
     ).length;
-    must(triggers.includes("pause") || endedCount === 0, 65, "the servers' delay ended sessions");
+    // A lone pause is within the hold. With another trigger, a new leader may find it under way.
+    const mayEnd =
+      triggers.includes("stall") || (triggers.includes("pause") && triggers.length > 1);
+    must(mayEnd || endedCount === 0, 65, `${endedCount} sessions ended`);
     const movedCount = site.moves.length;
     must(movedCount === 0, 66, `${movedCount} ranges moved between sound nodes`);
     const blamed = (await site.problems()).filter(({ kind }) => BLAMES.has(kind));

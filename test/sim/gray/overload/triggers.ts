@@ -6,6 +6,8 @@ import type { Site } from "./site.ts";
 
 const FAULT_MS = 30_000;
 const PAUSE_MS = 15_000;
+/** It outlasts the minute for which log time is held (law 59). */
+const STALL_MS = 90_000;
 
 export const TRIGGERS = {
   kill: (site) =>
@@ -35,11 +37,7 @@ export const TRIGGERS = {
     await lasting(site, FAULT_MS);
     site.servers.limit((site.share *= 4));
   },
-  pause: async (site) => {
-    for (const { clock } of site.nodes) clock.pause();
-    await lasting(site, PAUSE_MS);
-    for (const { clock } of site.nodes) clock.resume();
-  },
+  pause: (site) => pauseNodes(site, PAUSE_MS),
 } satisfies Record<string, (site: Site) => Promise<void>>;
 
 export type Trigger = keyof typeof TRIGGERS;
@@ -52,7 +50,16 @@ export const OVERLOADS: readonly string[] = [
   "dead-zone",
   "slow-node",
   ...NAMES.flatMap((first) => NAMES.map((second) => `${first}+${second}`)),
+  "stall",
 ];
+
+export const stall = (site: Site): Promise<void> => pauseNodes(site, STALL_MS);
+
+async function pauseNodes(site: Site, ms: number): Promise<void> {
+  for (const { clock } of site.nodes) clock.pause();
+  await lasting(site, ms);
+  for (const { clock } of site.nodes) clock.resume();
+}
 
 export function lasting(site: Site, ms: number): Promise<void> {
   return new Promise((resolve) => void site.servers.cluster.clock.after(ms, resolve));
