@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../kit/there.ts";
+import { HOLD_MS_MAX } from "../../../src/directory/server/peers/pace/held-time.ts";
 
 /** Node a has the first two of three ranges. */
 async function granted(data: "none" | "local" = "none"): Promise<VirtualNodes> {
@@ -34,7 +35,7 @@ test("a dead owner is a problem, until the suggested command has run", async () 
   const placed = await granted();
   expect((await statusOf(placed)).line).toBe("healthy,rangesUngranted 1");
   await placed.kill("a");
-  await placed.pass(15_000);
+  await placed.pass(HOLD_MS_MAX + 15_000);
   await splitFirst(placed);
   for (const id of placed.cluster.ids) placed.cluster.crash(id);
   for (const id of placed.cluster.ids) placed.cluster.restart(id);
@@ -51,7 +52,7 @@ test("a dead owner is a problem, until the suggested command has run", async () 
 test("an owner that has restarted without its ranges is one too", async () => {
   const placed = await granted();
   await placed.kill("a");
-  await placed.pass(15_000);
+  await placed.pass(HOLD_MS_MAX + 15_000);
   await placed.join("a");
   await placed.pass(15_000);
   expect((await statusOf(placed)).line).toBe("degraded,rangesUnowned 2,rangesUngranted 1");
@@ -68,7 +69,7 @@ test("ranges that were released are a notice, whatever becomes of their node", a
 test("with local data, the advice is to start the owner first", async () => {
   const placed = await granted("local");
   await placed.kill("a");
-  await placed.pass(15_000);
+  await placed.pass(HOLD_MS_MAX + 15_000);
   const { remedy } = there((await statusOf(placed)).listed[0]);
   expect(remedy).toMatch(/^start a, which has their data/);
   await placed.join("a");

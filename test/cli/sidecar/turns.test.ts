@@ -222,6 +222,7 @@ describe("a preloaded service", LONG, () => {
         await fleet.cli(`grant --range ${rangeId} --to z`);
         await fleet.pass(1_000);
         await fleet.kill("z");
+        fleet.cluster.endHolds();
         await fleet.pass(11_000);
       };
       await fleet.cli("keyspace update kv --placement manual");

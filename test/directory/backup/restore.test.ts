@@ -20,6 +20,7 @@ import {
   whyNotGranted,
 } from "./operator.ts";
 import { backupOf, ONE, restore, servedEpochs, untilServed } from "./support.ts";
+import { HOLD_MS_MAX } from "../../../src/directory/server/peers/pace/held-time.ts";
 
 test("nothing is granted for the longest permitted lease, and then the nodes serve again", async () => {
   const placed = await VirtualNodes.with(["a", "b"]);
@@ -95,7 +96,7 @@ test("a node that registers anew does not block a restored cluster with its own 
   await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
   await untilServed(placed, 12, 1);
   await placed.kill("a");
-  await placed.pass(15_000);
+  await placed.pass(HOLD_MS_MAX + 15_000);
   await placed.run(placed.client.ownership.removeNode({ nodeId: "a" }));
   await placed.pass(1_000);
   await placed.join("a");

@@ -22,6 +22,7 @@ import {
   STOPPED,
 } from "./operator.ts";
 import { backupOf, CALL, imageIn, ONE, restore, servedEpochs, untilServed } from "./support.ts";
+import { HOLD_MS_MAX } from "../../../src/directory/server/peers/pace/held-time.ts";
 
 const CHILD = 2 as GroupId;
 
@@ -128,7 +129,7 @@ test("epochs that a new shard issued after the restore are not taken for foreign
   await splitShard(placed, 4);
   await give(placed, 11, "a");
   await placed.kill("a");
-  await placed.pass(15_000);
+  await placed.pass(HOLD_MS_MAX + 15_000);
   await placed.run(placed.client.ownership.removeNode({ nodeId: "a" }));
   await placed.pass(1_000);
   await placed.join("a");

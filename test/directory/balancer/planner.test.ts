@@ -240,16 +240,12 @@ test("a large fleet is given its first ranges several at a time, and ends even",
   expect(new Set(Object.values(model.counts()))).toEqual(new Set([40]));
 });
 
-test("a new map that waits for its nodes holds back balancing, but no other search", () => {
+test("a new map goes to few nodes, each with its whole share, and holds back balancing", () => {
   const model = new Model(...named(500));
   model.keyspace("kv", 1_000);
   const draft = plan(model.view());
-  expect(draft.steps).toHaveLength(16 * 2);
-  expect([[...draft.waiting], draft.isPaced, draft.isCalm("other")]).toEqual([
-    ["kv"],
-    false,
-    false,
-  ]);
+  const nodeIds = new Set(draft.steps.map((step) => "toNodeId" in step && step.toNodeId));
+  expect([draft.steps.length, nodeIds.size, draft.isCalm("other")]).toEqual([400, 200, false]);
 });
 
 test("balancing takes short turns, and evens out the totals only after a whole sweep", () => {

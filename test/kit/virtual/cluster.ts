@@ -173,6 +173,12 @@ export class VirtualCluster {
     return [...this.#running.keys()];
   }
 
+  /** As after an operator's act, the leases of silent nodes run out on time until one renews. */
+  endHolds(): void {
+    for (const { core } of this.#running.values())
+      for (const { silence } of core.groups.shards.values()) silence.end();
+  }
+
   /** Moves time on until a condition holds. */
   async until(condition: () => boolean, limitMs = 20_000): Promise<void> {
     const endMs = this.clock.nowMs() + limitMs;

@@ -146,6 +146,7 @@ test("while others renew, a transfer keeps a dead owner's range for at most a se
     const scene = new Scene(diedBeforeMs + 1);
     const [a, b] = await scene.start();
     expect(await scene.acquire(a)).toBe(true);
+    await scene.renew(b);
     const sentMs = await scene.renew(a);
     await scene.cluster.clock.advance(diedBeforeMs);
     await scene.renew(b);

@@ -63,6 +63,8 @@ test("2,000 leases are no cliff: not for a fail-over, and not when all of them e
 
   await placed.pass(GRACE_MS);
   for (const id of OWNERS) await placed.kill(id);
+  await placed.pass(50);
+  cluster.endHolds();
   const leader = await cluster.leader(SHARD);
   const firstRevision = revisionAt(cluster, leader, SHARD);
   const lookups: Promise<number>[] = [];

@@ -14,6 +14,7 @@ import { Attempts } from "./attempts.ts";
 import { CheckInReports } from "./check-ins.ts";
 import { FailedMoves } from "./failed-moves.ts";
 import { TUNING } from "../tuning.ts";
+import { HeldNodes } from "./held-nodes.ts";
 import { Homes } from "./homes.ts";
 import { MisplacedGrants } from "./misplaced.ts";
 import { Outages } from "./outages.ts";
@@ -39,6 +40,7 @@ export class Observations {
   readonly failedMoves: FailedMoves = new FailedMoves();
   readonly processes: Processes = new Processes();
   readonly blame: Blame = new Blame(this.processes.runs, (at, nowMs) => this.ageMs(at, nowMs));
+  readonly heldNodes: HeldNodes = new HeldNodes();
   readonly homes: Homes = new Homes();
   readonly misplaced: MisplacedGrants = new MisplacedGrants();
   readonly outages: Outages = new Outages();
@@ -78,6 +80,7 @@ export class Observations {
     this.misplaced.observe(moment, events);
     const endings = processes.advance(moment, events);
     this.blame.observe(moment, endings, this.returns.observe(moment, endings, processes.runs));
+    this.heldNodes.observe(moment, processes.runs);
     this.outages.observe(moment, processes.runs);
     this.notePresent([...moment.shard.sessions.keys()], moment.nowMs);
   }

@@ -2,6 +2,7 @@
  * Outages of whole keyspaces. The reassignment delay of every range has run out by the end of a
  * long one, so the first node to return would get them all. The delay therefore counts again from
  * that return. Nodes with new names are not returning, and nobody is awaited for their sake.
+ * A hold of log time (law 59) is an outage too, although its ranges still have their owners.
  */
 
 import type { Revision } from "../../../common/base/brands.ts";
@@ -14,6 +15,7 @@ interface Outage {
   readonly rootRevision: Revision;
   /** When the nodes will have had their time to gather; undefined: none has returned yet. */
   gatheredAtMs: number | undefined;
+  readonly isHold: boolean;
 }
 
 export class Outages {
@@ -29,26 +31,34 @@ export class Outages {
   }
 
   observe(moment: Moment, runs: ReadonlyMap<string, Run>): void {
-    const { nowMs, root, shard, stamp } = moment;
-    const isCalm = isUnchanged(moment, this.#stamp) && nowMs < this.#dueAtMs;
-    const hasNewRun = (): boolean => [...runs.values()].some(({ startMs }) => startMs === nowMs);
-    if (isCalm && (this.#outages.size === 0 || !hasNewRun())) return;
+    const { missingIds, nowMs, root, shard, stamp } = moment;
+    const isHold = missingIds?.size === shard.sessions.size;
+    const isCalm = isUnchanged(moment, this.#stamp) && nowMs < this.#dueAtMs && !isHold;
+    const hasNews = (): boolean => [...runs.values()].some(({ aliveAtMs }) => aliveAtMs === nowMs);
+    if (isCalm && (this.#outages.size === 0 || !hasNews())) return;
     [this.#stamp, this.#dueAtMs] = [stamp, Infinity];
     const outages = new Map<number, Outage>();
     for (const { everGranted, ranges, terms, unownedCount } of shard.keyspaces.values()) {
       const { keyspaceId, name } = terms;
       const { reassignAfterMs } = keyspaceProfile(root, keyspaceId).policy;
-      if (reassignAfterMs === 0 || unownedCount === 0 || !everGranted) continue;
+      if (reassignAfterMs === 0 || !everGranted) continue;
       const known = this.#outages.get(keyspaceId);
-      if (known === undefined && unownedCount < ranges.size) continue;
-      const begun = { sinceMs: nowMs, rootRevision: root.revision, gatheredAtMs: undefined };
+      const goesOn = known !== undefined && (known.isHold || unownedCount > 0);
+      if (!goesOn && !isHold && unownedCount < ranges.size) continue;
+      const begun = {
+        sinceMs: nowMs,
+        rootRevision: root.revision,
+        gatheredAtMs: undefined,
+        isHold,
+      };
       const outage: Outage = known ?? begun;
-      const isReturn = ({ nodeId, startMs }: Run): boolean => {
+      const isReturn = ({ aliveAtMs, nodeId, startMs }: Run): boolean => {
         const { incarnation = Infinity, predecessor = 0 } = root.nodes.get(nodeId) ?? {};
         const { keyspaces } = nodeProfile(root, nodeId);
         const wasThere = predecessor > 0 || incarnation <= outage.rootRevision;
         const serves = keyspaces.length === 0 || keyspaces.includes(name);
-        return startMs >= outage.sinceMs && wasThere && serves;
+        const isBack = outage.isHold ? aliveAtMs > outage.sinceMs : startMs >= outage.sinceMs;
+        return isBack && wasThere && serves;
       };
       if (outage.gatheredAtMs === undefined && [...runs.values()].some(isReturn))
         outage.gatheredAtMs = nowMs + reassignAfterMs;

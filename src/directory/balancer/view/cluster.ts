@@ -63,7 +63,7 @@ export interface RangeView extends RangeReadiness {
   readonly ownerId: string | undefined;
   readonly successorId: string | undefined;
   readonly isAccepted: boolean;
-  /** Since its owner last changed, or it lost its owner. */
+  /** Since its owner last changed, or it would have lost its owner without a hold of log time. */
   readonly ageMs: number;
   /** Who accepted it last; without a uuid, the node that an import or a restart has named. */
   readonly holder: { readonly nodeId: string; readonly dataUuid?: string } | undefined;

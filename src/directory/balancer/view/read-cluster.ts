@@ -315,6 +315,7 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
   const named = namedId === undefined ? undefined : { nodeId: namedId };
   const holder = knownHolder(slot.holder) ?? named;
   const hasData = acceptedEpoch > 0 || slot.holder !== undefined || named !== undefined;
+  const heldMs = owner === undefined ? observations.heldNodes.heldMs(holder?.nodeId) : 0;
   return {
     rangeId,
     epoch,
@@ -322,7 +323,7 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
     ownerId: owner?.nodeId,
     successorId: record.successor?.nodeId,
     isAccepted: acceptedEpoch === epoch,
-    ageMs: observations.ageMs(descriptorRevision, nowMs),
+    ageMs: observations.ageMs(descriptorRevision, nowMs) + heldMs,
     holder,
     isPinned: keyspace.terms.dataKind === "local" && hasData,
     untrustedNodeId: untrustedNodeId(shard, record),

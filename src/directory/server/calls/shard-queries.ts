@@ -21,10 +21,14 @@ import type { CallContext } from "../../../common/wire/api-services.ts";
 import { readBarrier } from "./read-barrier.ts";
 import { within } from "../peers/countdown.ts";
 
+const TELLING: CallContext = { timeoutMs: 2_000 };
+
 export interface ShardQuery<Question, Part> extends PeerMethod<Question, Part> {
   run(source: ViewSource, question: Question, shard: ShardGroup, host: CallHost): Part;
   /** The leader is asked first. If it does not answer in half of the time, any holder does. */
   readonly prefersLeader?: boolean;
+  /** The leader runs it too, and nobody waits for its answer. */
+  readonly tellsLeader?: boolean;
 }
 
 /** Declares a peer method, so call it at the top level of a module. */
@@ -58,6 +62,18 @@ export function preferLeader<Question, Part>(
   return { ...query, prefersLeader: true };
 }
 
+/**
+ * Declares a query whose caller waits for sessions or leases to end. That wait leaves no entry
+ * in the log, so the query itself ends the leader's hold of log time (law 59).
+ */
+export const waitingQuery: typeof shardQuery = (name, question, part, run) => ({
+  ...shardQuery(name, question, part, (source, asked, shard, host) => {
+    shard.silence.end();
+    return run(source, asked, shard, host);
+  }),
+  tellsLeader: true,
+});
+
 /** A linearizable read of the root, and of a shard that is open here. */
 export async function readHeldShard(
   groups: ClusterGroups,
@@ -81,11 +97,12 @@ export async function queryShard<Question, Part>(
   context: CallContext,
 ): Answered<Part> {
   const { group, query, question } = asked;
-  if (query.prefersLeader === true && groups.holders.candidates(group, "leader").length > 0) {
+  const { prefersLeader = false, tellsLeader = false } = query;
+  if ((prefersLeader || tellsLeader) && groups.holders.candidates(group, "leader").length > 0) {
     const method = { ...query, target: "leader", retry: "never" } as const;
-    const half = within(context, context.timeoutMs / 2);
-    const told = await callPeer(groups, { group, method, request: question }, half);
-    if (told.ok) return told;
+    const limit = prefersLeader ? within(context, context.timeoutMs / 2) : TELLING;
+    const told = callPeer(groups, { group, method, request: question }, limit);
+    if (prefersLeader && (await told).ok) return await told;
   }
   const own = await query.serve(groups as never, question, context, group);
   if (own.ok || !isElsewhere(groups, group)) return own;

@@ -263,7 +263,8 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       history.add(revision, events);
       counts.note({ answer, events, summonedNodeIds }, machine.state);
       const { isLeaderReady, term } = access.replica.core;
-      silence.noteEntry(machine.state, { answer, request }, isLeaderReady ? term : undefined);
+      const rootRevision = shared.rootMachine.revision;
+      silence.noteEntry(request, isLeaderReady ? { term, rootRevision } : undefined);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       const { handedOn, inbound, sessions } = machine.state;
       if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);

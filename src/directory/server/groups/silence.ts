@@ -4,7 +4,7 @@
  * on safety: slower log time only makes the service wait longer (law 7).
  */
 
-import type { ShardAnswer } from "../../machine/shard/answers.ts";
+import type { RootState } from "../../machine/root/state.ts";
 import type { ShardCommand, ShardRequest } from "../../machine/shard/commands.ts";
 import {
   BASE_DURATION_MS,
@@ -13,6 +13,7 @@ import {
   type ShardState,
   type Standing,
 } from "../../machine/shard/state.ts";
+import { isClosed } from "../../machine/shard/ranges/ranges.ts";
 
 /** A renewal is missed after so many intervals. At least half of its lease is left then. */
 const MISSED_INTERVALS = 1.5;
@@ -43,6 +44,7 @@ const ACTS: ReadonlySet<string> = new Set<ShardCommand["kind"]>([
 /** The shard as its leader sees it at a tick. */
 export interface Led {
   readonly state: ShardState;
+  readonly root: RootState;
   readonly term: number;
   readonly logTimeMs: number;
   readonly nowMs: number;
@@ -50,17 +52,25 @@ export interface Led {
   readonly stamp: number;
 }
 
+/** What this server knew when it led a renewal. */
+interface Renewed {
+  readonly term: number;
+  readonly rootRevision: number;
+}
+
 interface Hold {
   /** The shard's order when the hold began, and when the nodes were last counted. */
   readonly order: number;
   seenOrder: number;
+  /** No process has registered from the last renewal before the hold up to this revision. */
+  rootRevision: number;
   readonly missingIds: Set<string>;
   firstBackAtMs: number | undefined;
 }
 
 export class Silence {
-  /** The term in which this server led the last renewal. Each hold needs a new one. */
-  #renewedInTerm: number | undefined;
+  /** The last renewal. Each hold needs a new one, in the same term. */
+  #renewed: Renewed | undefined;
   /** Some node is not silent before this log time, so no tick need look at the sessions. */
   #calm: { readonly untilMs: number; readonly stamp: number } | undefined;
   #hold: Hold | undefined;
@@ -75,47 +85,45 @@ export class Silence {
     return this.#hold !== undefined && this.#hold.firstBackAtMs === undefined;
   }
 
-  /** After every entry. `term` is undefined unless this server is the shard's ready leader. */
-  noteEntry(state: ShardState, entry: Entry, term: number | undefined): void {
-    if (entry.request === undefined || term === undefined) return this.end();
-    if (entry.request.command.kind === "renew") this.#renewedInTerm = term;
-    else if (isAct(entry.request) || isNewProcess(state, entry)) this.end();
+  /** After every entry. `now` is undefined unless this server is the shard's ready leader. */
+  noteEntry(request: ShardRequest | undefined, now: Renewed | undefined): void {
+    if (request === undefined || now === undefined || isAct(request)) this.end();
+    else if (request.command.kind === "renew") this.#renewed = now;
   }
 
   /** Ends the hold. No other begins before a node has renewed. */
   end(): void {
     this.#hold = undefined;
-    this.#renewedInTerm = undefined;
+    this.#renewed = undefined;
   }
 
   /** Returns whether log time should stand still. `led` is undefined on any other server. */
   tick(led: Led | undefined): boolean {
-    if (led === undefined || led.term !== this.#renewedInTerm) this.end();
-    else if (this.#hold === undefined) this.#look(led);
-    // The nodes that are back have renewed, so they may begin another hold.
+    if (led === undefined || led.term !== this.#renewed?.term) this.end();
+    else if (this.#hold === undefined) this.#look(led, this.#renewed);
+    if (led === undefined || this.#hold === undefined) return false;
+    if (hasNewProcess(this.#hold, led.root)) this.end();
+    // The nodes that are back have renewed, so another hold may follow.
     else if (isOver(this.#hold, led)) this.#hold = undefined;
     return this.#hold !== undefined;
   }
 
-  #look({ logTimeMs, stamp, state }: Led): void {
+  #look({ logTimeMs, root, stamp, state }: Led, { rootRevision }: Renewed): void {
     if (this.#calm?.stamp === stamp && logTimeMs < this.#calm.untilMs) return;
-    let hasLeases = false;
     for (const session of state.sessions.values()) {
-      // A process that waits for this session to end could take over.
-      const untilMs = Math.max(missedAtMs(state, session), session.supersededUntilMs);
+      const untilMs = missedAtMs(state, session);
       if (logTimeMs < untilMs) return void (this.#calm = { untilMs, stamp });
-      hasLeases ||= session.held.toValues().some(({ size }) => size > 0);
     }
-    if (!hasLeases) return this.end();
-    const { leaseOrder: order, sessions } = state;
-    const missingIds = new Set(sessions.keys());
-    this.#hold = { order, seenOrder: order, missingIds, firstBackAtMs: undefined };
+    // A closed session is never renewed again, and a newer process waits for its node's to end.
+    const sessions = state.sessions.toValues().filter((one) => !isClosed(state, one));
+    const isReplaced = ({ incarnation, nodeId }: Session): boolean =>
+      (root.nodes.get(nodeId)?.incarnation ?? 0) > incarnation;
+    const hasLeases = sessions.some(({ held }) => held.toValues().some(({ size }) => size > 0));
+    if (!hasLeases || state.sessions.toValues().some(isReplaced)) return this.end();
+    const { leaseOrder: order } = state;
+    const missingIds = new Set(sessions.map(({ nodeId }) => nodeId));
+    this.#hold = { order, seenOrder: order, rootRevision, missingIds, firstBackAtMs: undefined };
   }
-}
-
-interface Entry {
-  readonly request: ShardRequest | undefined;
-  readonly answer: ShardAnswer | undefined;
 }
 
 function isAct({ actor, command }: ShardRequest): boolean {
@@ -123,12 +131,11 @@ function isAct({ actor, command }: ShardRequest): boolean {
   return ACTS.has(command.kind) && actor !== "planner";
 }
 
-/** A process that has registered asks every shard for a session. */
-function isNewProcess({ incarnations }: ShardState, { answer, request }: Entry): boolean {
-  if (request?.command.kind !== "openSession") return false;
-  const { result } = answer ?? {};
-  if (result?.kind === "refused") return result.reason === "sessionLive";
-  return incarnations.get(request.command.nodeId)?.lastRenewal === undefined;
+/** An incarnation is the revision at which its process registered. */
+function hasNewProcess(hold: Hold, { nodes, revision }: RootState): boolean {
+  const { rootRevision } = hold;
+  hold.rootRevision = revision;
+  return revision > rootRevision && nodes.toValues().some((one) => one.incarnation > rootRevision);
 }
 
 function isOver(hold: Hold, { nowMs, state }: Led): boolean {

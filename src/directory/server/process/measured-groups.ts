@@ -72,16 +72,12 @@ export function startMeasured(
     const usual = pace.tick(loadOf(groups), takesPart, plannedMs);
     const queuedMs = options.leaseDelayMs?.() ?? 0;
     const nowMs = clock.nowMs();
-    const isBehind = ownDelay.tick(ledShards(groups), { nowMs, plannedMs, queuedMs });
-    const silent = [...groups.shards.values()].filter((one) => one.silence.tick(ledOf(one, nowMs)));
-    const wanted = isBehind
-      ? accessesOf(groups).filter(({ isLeader }) => isLeader)
-      : silent.map(({ access }) => access);
-    const heldGroups = heldTime.tick(
-      wanted.map(({ group }) => group),
-      nowMs,
-      plannedMs,
+    const behind = ownDelay.tick(ledShards(groups), { nowMs, plannedMs, queuedMs });
+    const silent = [...groups.shards.values()].filter((one) =>
+      one.silence.tick(ledOf(groups, one, nowMs)),
     );
+    const wanted = new Set([...behind, ...silent.map(({ access }) => access.group)]);
+    const heldGroups = heldTime.tick(wanted, nowMs, plannedMs);
     for (const { access, silence } of silent) if (!heldGroups.has(access.group)) silence.end();
     const sleepTicks = pace.allowSleep(takesPart && host.isIdle ? ticksPerSleep(config.raft) : 1);
     host.tick(usual, { sleepTicks }, heldGroups);
@@ -112,10 +108,14 @@ function ledShards({ shards }: ClusterGroups): LedShard[] {
   return led;
 }
 
-function ledOf({ access, counts, state }: ShardGroup, nowMs: number): Led | undefined {
+function ledOf(
+  { rootState: root }: ClusterGroups,
+  { access, counts, state }: ShardGroup,
+  nowMs: number,
+): Led | undefined {
   const { leaderTimeMs: logTimeMs, term } = access.replica.core;
   if (logTimeMs === undefined) return undefined;
-  return { state, term, logTimeMs, nowMs, stamp: counts.changes + counts.otherChanges };
+  return { state, root, term, logTimeMs, nowMs, stamp: counts.changes + counts.otherChanges };
 }
 
 /** Entries count too, since peers bring requests. Large entries and reads count as several. */

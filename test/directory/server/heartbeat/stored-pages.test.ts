@@ -10,6 +10,7 @@ import { WAIT } from "../../../kit/virtual/cluster.ts";
 import { pass } from "../../../kit/virtual/time.ts";
 import { there } from "../../../kit/there.ts";
 import { CopyingRig } from "./copying-rig.ts";
+import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
 
 const AUTO = { placement: "auto" } as const;
 const PAGED = { pageSpans: 1 };
@@ -35,7 +36,7 @@ test("a node with more spans than a beat holds registers, and is served at once"
   const rig = await CopyingRig.withData(AUTO);
   const store = there(rig.stores.get("a"));
   there(rig.nodes[0]).kill();
-  await rig.pass(15_000);
+  await rig.pass(HOLD_MS_MAX + 15_000);
   const own = store.spans;
   const gone = Array.from({ length: STORED_SPANS_MAX + 5_000 }, (_, at) => {
     const span = { startKey: utf8ToBytes(`${1e6 + at}`), endKey: utf8ToBytes(`${1e6 + at + 1}`) };

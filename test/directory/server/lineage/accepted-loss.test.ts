@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { RecordedStore } from "../../../library/replication/world.ts";
 import { there } from "../../../kit/there.ts";
 import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
+import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
 
 const TWO_RANGES = { keyspace: { partitions: 2 } };
 const values = async (site: Site) => new Set(await site.readAll());
@@ -74,7 +75,7 @@ test("a range waits for a source that is down", async () => {
 test("a source that returns without its copy needs the operator's word again", async () => {
   const site = await heirDead();
   await site.kill("a");
-  await site.pass(40_000);
+  await site.pass(HOLD_MS_MAX + 40_000);
   await site.cli("node remove b --accept-data-loss --yes");
   site.stores.set("a", new RecordedStore());
   site.start("a");

@@ -21,8 +21,8 @@ function leaderWith(leaseMs = 10_000) {
       const lastIndex = appendedAtMs.push((nowMs += turnMs));
       const appliedIndex = appendedAtMs.findLastIndex((atMs) => nowMs - atMs >= commitMs) + 1;
       const led = leads ? [{ group: SHARD, lastIndex, appliedIndex }] : [];
-      const isBehind = delay.tick(led, { nowMs, plannedMs: TICK_MS, queuedMs });
-      if (held.tick(isBehind ? [SHARD] : [], nowMs, TICK_MS).has(SHARD)) heldMs += turnMs;
+      const behind = delay.tick(led, { nowMs, plannedMs: TICK_MS, queuedMs });
+      if (held.tick(new Set(behind), nowMs, TICK_MS).has(SHARD)) heldMs += turnMs;
     }
     return heldMs;
   };
@@ -70,4 +70,15 @@ test("a leader that stays behind is named, holds time for a minute, and earns it
   run(41_000);
   expect(delay.lastingWaitMs).toBeUndefined();
   expect(run(60_000, { commitMs: 3_050 })).toBeCloseTo(10_000, -3);
+});
+
+test("a shard whose commits hang holds no other", () => {
+  const delay = new OwnDelay(0, () => 10_000);
+  let behind: readonly number[] = [];
+  for (let at = 1; at <= 100; at++) {
+    const sound = { group: SHARD, lastIndex: at, appliedIndex: at };
+    const led = [sound, { ...sound, group: SHARD + 1, appliedIndex: 0 }];
+    behind = delay.tick(led, { nowMs: at * TICK_MS, plannedMs: TICK_MS, queuedMs: 0 });
+  }
+  expect(behind).toEqual([SHARD + 1]);
 });

@@ -16,6 +16,7 @@ import { backupOf, restore } from "../../backup/support.ts";
 import type { VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 import { there } from "../../../kit/there.ts";
+import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
 
 const ONE_SERVER = { count: 1 };
 
@@ -97,7 +98,7 @@ test("a keyspace is idle after a leave and critical after a crash, also after re
   await placed.join("b");
   await placed.until({ b: 12 });
   await placed.kill("b");
-  await placed.pass(15_000);
+  await placed.pass(HOLD_MS_MAX + 15_000);
   expect(await status(placed)).toEqual(["degraded", "nodeDown", "rangesUnowned"]);
   await placed.run(placed.client.ownership.removeNode({ nodeId: "b" }));
   expect(await status(placed)).toEqual(["degraded", "rangesUnowned"]);

@@ -46,6 +46,7 @@ async function lagging() {
     await clock.advance(heldMs);
     const request = { ...holder, asOf: revision(sent.asOf + ahead), except: sent.except };
     const answer = await cluster.result(ownership.renew({ ...request, ...SENT_AGAIN }, WAIT));
+    cluster.endHolds();
     if (answer.ok) step({ kind: "renewed", sent, answer: answer.value });
     return answer.ok;
   };

@@ -18,10 +18,10 @@ import { decodeToken, type Token } from "./token.ts";
 import { bool, text } from "../../../../common/base/codec.ts";
 import { nodeView } from "../../../balancer/view/read-node.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
-import { shardQuery } from "../../calls/shard-queries.ts";
+import { waitingQuery } from "../../calls/shard-queries.ts";
 import { hasMissedRenewals } from "../../../health/findings/node-findings.ts";
 
-const IS_RENEWING = shardQuery("IsRenewing", text, bool, (source, nodeId) => {
+const IS_RENEWING = waitingQuery("IsRenewing", text, bool, (source, nodeId) => {
   const record = source.root.nodes.get(nodeId);
   const session = source.shard.sessions.get(nodeId);
   if (record === undefined || session === undefined) return false;

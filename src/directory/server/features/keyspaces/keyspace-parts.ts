@@ -13,7 +13,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type { CallHost } from "../../calls/call-host.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { isElsewhere } from "../../groups/cluster-groups.ts";
-import { preferLeader, type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
+import { waitingQuery, type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import type { Answered } from "../../peers/methods.ts";
 
@@ -58,24 +58,20 @@ export const KEYSPACE_PARTS: ShardQuery<number, readonly KeyspacePart[]> = shard
     ),
 );
 
-export const KEYSPACE_USE: ShardQuery<number, KeyspaceUse> = preferLeader(
-  shardQuery(
-    "KeyspaceUse",
-    uint,
-    struct<KeyspaceUse>({ ownedCount: uint, ownerIds: list(text), leasesMs: uint }),
-    ({ shard }, keyspaceId, { silence }) => {
-      const keyspace = shard.keyspaces.get(keyspaceId);
-      if (keyspace === undefined) return { ownedCount: 0, ownerIds: [], leasesMs: 0 };
-      // A deletion waits for the leases, so the leader must not hold log time (law 59).
-      silence.end();
-      const owners = shard.sessions.toValues().filter(({ held }) => held.get(keyspaceId)?.size);
-      return {
-        ownedCount: keyspace.ranges.size - keyspace.unownedCount,
-        ownerIds: owners.slice(0, OWNERS_NAMED_MAX + 1).map(({ nodeId }) => nodeId),
-        leasesMs: Math.max(0, Math.ceil(leasesRemainingMs(shard, keyspace))),
-      };
-    },
-  ),
+export const KEYSPACE_USE: ShardQuery<number, KeyspaceUse> = waitingQuery(
+  "KeyspaceUse",
+  uint,
+  struct<KeyspaceUse>({ ownedCount: uint, ownerIds: list(text), leasesMs: uint }),
+  ({ shard }, keyspaceId) => {
+    const keyspace = shard.keyspaces.get(keyspaceId);
+    if (keyspace === undefined) return { ownedCount: 0, ownerIds: [], leasesMs: 0 };
+    const owners = shard.sessions.toValues().filter(({ held }) => held.get(keyspaceId)?.size);
+    return {
+      ownedCount: keyspace.ranges.size - keyspace.unownedCount,
+      ownerIds: owners.slice(0, OWNERS_NAMED_MAX + 1).map(({ nodeId }) => nodeId),
+      leasesMs: Math.max(0, Math.ceil(leasesRemainingMs(shard, keyspace))),
+    };
+  },
 );
 
 /** A keyspace that lies in one shard on this server is read as it is here, without a leader. */

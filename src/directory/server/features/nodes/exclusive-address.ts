@@ -15,27 +15,25 @@ import type { RegisterNode } from "../../../machine/root/registry/register-node.
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
-import { preferLeader, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { waitingQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
 
 const RETRY_MS = 500;
 
-/**
- * For each node id, how long its session lasts without a renewal; 0: it has none. A new process
- * waits for that time, so the leader must not hold it (law 59).
- */
-export const SESSION_TIMES: ShardQuery<readonly string[], readonly number[]> = preferLeader(
-  shardQuery("SessionTimes", list(text), list(uint), ({ logTimeMs, shard }, nodeIds, { silence }) =>
+/** For each node id, how long its session lasts without a renewal; 0: it has none. */
+export const SESSION_TIMES: ShardQuery<readonly string[], readonly number[]> = waitingQuery(
+  "SessionTimes",
+  list(text),
+  list(uint),
+  ({ logTimeMs, shard }, nodeIds) =>
     nodeIds.map((nodeId) => {
       const session = shard.sessions.get(nodeId);
       if (session === undefined) return 0;
-      silence.end();
       return Math.max(
         0,
         Math.ceil(sessionRemainingMs(shard, session) - (logTimeMs - shard.timeMs)),
       );
     }),
-  ),
 );
 
 /** A shard that does not answer counts as having no session, so it blocks no join (law 41). */

@@ -25,7 +25,7 @@ import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { NO_DATA_UUID } from "../../../../common/wire/streams/heartbeat.ts";
-import { preferLeader, shardQuery } from "../../calls/shard-queries.ts";
+import { waitingQuery } from "../../calls/shard-queries.ts";
 import { queryShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import type { Serving } from "../serving.ts";
@@ -42,26 +42,19 @@ interface BindingPart {
   readonly isAwaited: boolean;
 }
 
-const NODE_BINDING = preferLeader(
-  shardQuery(
-    "NodeBinding",
-    holderCodec,
-    struct<BindingPart>({
-      obstacle: optional(oneOf(REBINDING_OBSTACLES)),
-      incarnation: uint,
-      isAwaited: bool,
-    }),
-    ({ logTimeMs, shard }, node, { silence }) => {
-      const obstacle = rebindingObstacle(shard, node, logTimeMs);
-      // A new process waits for the session to end, so the leader must not hold log time (law 59).
-      if (obstacle === "session") silence.end();
-      return {
-        obstacle,
-        incarnation: shard.incarnations.get(node.nodeId)?.incarnation ?? 0,
-        isAwaited: gateOf(shard).awaited.has(node.nodeId),
-      };
-    },
-  ),
+const NODE_BINDING = waitingQuery(
+  "NodeBinding",
+  holderCodec,
+  struct<BindingPart>({
+    obstacle: optional(oneOf(REBINDING_OBSTACLES)),
+    incarnation: uint,
+    isAwaited: bool,
+  }),
+  ({ logTimeMs, shard }, node) => ({
+    obstacle: rebindingObstacle(shard, node, logTimeMs),
+    incarnation: shard.incarnations.get(node.nodeId)?.incarnation ?? 0,
+    isAwaited: gateOf(shard).awaited.has(node.nodeId),
+  }),
 );
 
 /** Runs steps 1 to 3, and returns the rebinding that the registration must name. */

@@ -1,5 +1,5 @@
 /**
- * Tells when a leader is behind with its renewals, so that it holds its log time (law 51). A renewal
+ * Tells when a leader is behind with its renewals, and so holds its log time (law 51). A renewal
  * waits for the event loop, for its turn among the calls, and for its entry to be applied. These
  * waits are measured on the clock, so they also show a CPU limit and followers that are behind.
  * What the nodes do is no evidence, because nodes that are silent together may be dead.
@@ -28,15 +28,27 @@ interface Tick {
   readonly queuedMs: number;
 }
 
+/** The present or the last stretch in which a shard's leader was behind, with its longest wait. */
+interface Spell {
+  readonly fromMs: number;
+  readonly untilMs: number;
+  readonly worstMs: number;
+}
+
+interface Watched {
+  /** Oldest first: the last index at each tick, until it has been applied. */
+  readonly marks: readonly { readonly index: number; readonly atMs: number }[];
+  readonly spell: Spell;
+}
+
+const NEVER: Spell = { fromMs: -Infinity, untilMs: -Infinity, worstMs: 0 };
+
 export class OwnDelay {
   /** How long a renewal waited at the last tick. 0 if this server leads no shard with sessions. */
   waitMs = 0;
   readonly #shortestLeaseMs: () => number;
-  /** By shard, oldest first: the last index at each tick, until it has been applied. */
-  #unapplied = new Map<GroupId, readonly { readonly index: number; readonly atMs: number }[]>();
+  #shards = new Map<GroupId, Watched>();
   #tickedAtMs: number;
-  /** The present or the last stretch in which it was behind, with its longest wait. */
-  #spell = { fromMs: -Infinity, untilMs: -Infinity, worstMs: 0 };
 
   constructor(nowMs: number, shortestLeaseMs: () => number) {
     this.#tickedAtMs = nowMs;
@@ -45,46 +57,43 @@ export class OwnDelay {
 
   /** The longest wait, once it has been behind for longer than a single pause would explain. */
   get lastingWaitMs(): number | undefined {
-    const { fromMs, untilMs, worstMs } = this.#spell;
-    const isLasting = this.#tickedAtMs < untilMs && this.#tickedAtMs - fromMs > GRACE_MS;
-    return isLasting ? Math.round(worstMs) : undefined;
+    const nowMs = this.#tickedAtMs;
+    const waitsMs = [...this.#shards.values()].flatMap(({ spell }) =>
+      nowMs < spell.untilMs && nowMs - spell.fromMs > GRACE_MS ? spell.worstMs : [],
+    );
+    return waitsMs.length > 0 ? Math.round(Math.max(...waitsMs)) : undefined;
   }
 
-  /** Returns whether it is behind. */
-  tick(led: readonly LedShard[], { nowMs, plannedMs, queuedMs }: Tick): boolean {
-    const passedMs = nowMs - this.#tickedAtMs;
+  /** Returns the shards in which it is behind. One whose commits hang holds no other (law 41). */
+  tick(led: readonly LedShard[], { nowMs, plannedMs, queuedMs }: Tick): GroupId[] {
+    const sharedMs = Math.max(nowMs - this.#tickedAtMs - plannedMs, queuedMs);
+    const before = this.#shards;
     this.#tickedAtMs = nowMs;
-    const oldestMs = this.#oldestUnappliedMs(led, nowMs);
-    // A pause has aged the queue and the entries too, so the waits are not added up.
-    this.waitMs = led.length === 0 ? 0 : Math.max(passedMs - plannedMs, queuedMs, nowMs - oldestMs);
-    if (this.waitMs >= WAIT_MS_MIN && this.waitMs >= LEASE_SHARE * this.#shortestLeaseMs())
-      this.#extendSpell(nowMs);
-    return led.length > 0 && nowMs < this.#spell.untilMs;
-  }
-
-  /** The renewals that nodes have kept back come only after the late answers, so a spell lasts. */
-  #extendSpell(nowMs: number): void {
-    const { fromMs, untilMs, worstMs } = this.#spell;
-    const isNew = nowMs - this.waitMs > untilMs;
-    this.#spell = {
-      fromMs: isNew ? nowMs : fromMs,
-      untilMs: Math.max(untilMs, nowMs + Math.min(this.waitMs, GRACE_MS)),
-      worstMs: Math.max(isNew ? 0 : worstMs, this.waitMs),
-    };
-  }
-
-  #oldestUnappliedMs(led: readonly LedShard[], nowMs: number): number {
-    const before = this.#unapplied;
-    if (led.length + before.size === 0) return nowMs;
-    this.#unapplied = new Map();
-    let oldestMs = nowMs;
+    this.waitMs = 0;
+    if (led.length + before.size === 0) return [];
+    this.#shards = new Map();
     for (const { appliedIndex, group, lastIndex } of led) {
-      const marks = before.get(group)?.filter(({ index }) => index > appliedIndex) ?? [];
+      const known = before.get(group);
+      const marks = known?.marks.filter(({ index }) => index > appliedIndex) ?? [];
       if (lastIndex > (marks.at(-1)?.index ?? appliedIndex))
         marks.push({ index: lastIndex, atMs: nowMs });
-      this.#unapplied.set(group, marks);
-      oldestMs = Math.min(oldestMs, marks[0]?.atMs ?? nowMs);
+      // A pause has aged the queue and the entries too, so the waits are not added up.
+      const waitMs = Math.max(sharedMs, nowMs - (marks[0]?.atMs ?? nowMs));
+      const isLong = waitMs >= WAIT_MS_MIN && waitMs >= LEASE_SHARE * this.#shortestLeaseMs();
+      const spell = known?.spell ?? NEVER;
+      this.#shards.set(group, { marks, spell: isLong ? extended(spell, nowMs, waitMs) : spell });
+      this.waitMs = Math.max(this.waitMs, waitMs);
     }
-    return oldestMs;
+    return [...this.#shards].flatMap(([group, { spell }]) => (nowMs < spell.untilMs ? group : []));
   }
+}
+
+/** The renewals that nodes have kept back come only after the late answers, so a spell lasts. */
+function extended({ fromMs, untilMs, worstMs }: Spell, nowMs: number, waitMs: number): Spell {
+  const isNew = nowMs - waitMs > untilMs;
+  return {
+    fromMs: isNew ? nowMs : fromMs,
+    untilMs: Math.max(untilMs, nowMs + Math.min(waitMs, GRACE_MS)),
+    worstMs: Math.max(isNew ? 0 : worstMs, waitMs),
+  };
 }

@@ -2,11 +2,12 @@
 import { expect, test } from "vitest";
 import { AWAITED_MS } from "../../../../../src/directory/server/groups/silence.ts";
 import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/held-time.ts";
-import { SHARD } from "../../../../kit/virtual/cluster.ts";
+import { WAIT, SHARD } from "../../../../kit/virtual/cluster.ts";
 import { LEASE_MS, VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 import { there } from "../../../../kit/there.ts";
 import { Site } from "../../../../sim/gray/overload/site.ts";
 import { GRACE_MS } from "../../../../../src/common/base/time/lease-timing.ts";
+import { freshId } from "../../../../kit/virtual/calls.ts";
 
 async function stalledSite(stallMs: number) {
   const site = new Site(1, { nodeCount: 6, scale: 1, hasTls: false, periodMs: 100 });
@@ -112,7 +113,27 @@ test("an attempt to take the id over with an empty directory ends the hold", asy
   await placed.until({ a: 12 });
 });
 
-test.each(["node remove a --yes", "keyspace delete kv --yes", "keyspace update kv --lease 5s"])(
+test.each([1, 2, 3])(
+  "a refused deletion ends the hold, whichever server is asked: %i",
+  async (id) => {
+    const placed = await deadFleet();
+    const request = { requestId: freshId(), keyspace: "kv", force: false };
+    const refused = await placed.run(placed.cluster.at(id).keyspaces.deleteKeyspace(request, WAIT));
+    expect(refused).toMatchObject({ error: { reason: "LEASE_HELD" } });
+    await placed.pass(LEASE_MS / 2 + 200);
+    expect(await ownedCount(placed)).toBe(0);
+  },
+);
+
+test("the held time counts toward the reassignment delay", async () => {
+  const placed = await VirtualNodes.with(["a"], { reassignAfterMs: 20_000 });
+  await placed.kill("a");
+  await placed.pass(30_000);
+  await placed.join("b");
+  await placed.until({ b: 12 }, LEASE_MS);
+});
+
+test.each(["node remove a --yes", "keyspace update kv --lease 5s"])(
   "`%s` ends the hold",
   async (line) => {
     const placed = await deadFleet();
