@@ -29,6 +29,7 @@ const ownedCount = async (placed: VirtualNodes): Promise<number> =>
 /** Its only node has been dead for several leases. */
 async function deadFleet(): Promise<VirtualNodes> {
   const placed = await VirtualNodes.with(["a"]);
+  await placed.pass(GRACE_MS);
   await placed.kill("a");
   await placed.pass(20_000);
   expect(await ownedCount(placed)).toBe(12);
