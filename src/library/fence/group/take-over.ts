@@ -207,12 +207,14 @@ export class TakeOver {
       const keyspaces = [...new Set(due.map(({ keyspace }) => keyspace))];
       if (epochs.origins && client.clusterId)
         await epochs.origins.note(keyspaces, client.clusterId);
-      await epochs.remember(due.map(({ epoch, keyspace, span }) => ({ keyspace, span, epoch })));
+      const marks = due.map(({ epoch, keyspace, span }) => ({ keyspace, span, epoch }));
+      const stored = epochs.remember(marks);
+      lineage?.onStoring(group, due.map(toGrant));
+      await stored;
     } catch (error) {
       fail("INTERNAL", storeFailure(error));
       return false;
     }
-    lineage?.onStored(group, due.map(toGrant));
     const ranges = due.flatMap(({ descriptorRevision, epoch, number, rangeId }) => {
       const isSame = this.#keeper.hold(rangeId)?.number === number;
       return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];

@@ -40,8 +40,11 @@ import { KEY_EPOCHS_MAX } from "../../../common/wire/limits.ts";
 
 /** A cluster without a lineage is asked for one at these intervals, which double. */
 const ASK_MS = { first: 1_000, most: 20_000 };
-/** Many ranges leave a node at once, and one lookup speaks for them all. */
-const LOOKUP_PAUSE_MS = 100;
+/**
+ * Many ranges change hands at once, and one lookup and one step of the store speak for them all.
+ * The step follows this pause, because its two syncs would hold up the requests of a hand-over.
+ */
+const SETTLE_MS = 100;
 
 export interface LineageParts {
   readonly client: Client;
@@ -77,7 +80,8 @@ export class NodeLineage {
   readonly #granted = new Map<string, Granted>();
   /** By shard and keyspace: the range that left the node last. */
   readonly #left = new Map<string, EventRange>();
-  readonly #learnt: api.KeyEpoch[] = [];
+  /** The write of the latest epochs, unless the store's step has followed it. */
+  #learnt: Promise<void> | undefined;
   readonly #news = new Waker();
   readonly #doubts = new Waker();
 
@@ -260,13 +264,19 @@ export class NodeLineage {
     this.#with.store?.record(lineage).catch(() => (this.#storeLineage = undefined));
   }
 
-  /** The node has stored the epochs of these ranges. */
-  onStored(group: GroupId, ranges: readonly (Granted & Pick<EventRange, "span">)[]): void {
+  /**
+   * The node has begun to store the epochs of these ranges. If that was in this turn, a data
+   * directory makes both records durable with one sync.
+   */
+  onStoring(group: GroupId, ranges: readonly (Granted & Pick<EventRange, "span">)[]): void {
+    const latest = new Map<string, KeyEpoch>();
     for (const range of ranges) {
       const { epoch, keyspace, span } = range;
-      this.#learnt.push({ keyspace, key: span.startKey, epoch, group });
+      if (epoch <= (latest.get(keyspace)?.epoch ?? 0)) continue;
+      latest.set(keyspace, { keyspace, key: span.startKey, epoch, group });
       if (this.#record.lineage !== undefined) this.#granted.set(keyspace, range);
     }
+    this.#learn([...latest.values()]);
     this.#news.wake();
   }
 
@@ -286,33 +296,50 @@ export class NodeLineage {
   }
 
   async #recordEpochs(timers: Timers, stopped: AbortSignal): Promise<void> {
-    const { client } = this.#with;
-    for (let isLast = false; !isLast; await sleep(timers, LOOKUP_PAUSE_MS, stopped)) {
+    while (!stopped.aborted) {
       await this.#news.pause(timers, undefined, stopped);
-      isLast = stopped.aborted;
-      for (const [name, { keyspace, span }] of Array.from(this.#left)) {
-        this.#left.delete(name);
-        const key = span.startKey;
-        const found = await client.directory
-          .lookup({ keyspace, key }, { signal: stopped })
-          .catch(asCoordinationError);
-        if (found instanceof CoordinationError) continue;
-        const { epoch, group } = found.route.descriptor;
-        this.#learnt.push({ keyspace, key, epoch, group });
-      }
+      this.#learn(await this.#lookUpSuccessors(stopped));
       const granted = [...this.#granted.values()];
       this.#granted.clear();
-      const { clusterId } = client;
-      const lineage = this.#clusterLineage;
-      const learnt = this.#learnt.splice(0);
-      if (clusterId === undefined || lineage === undefined || isTrialCluster(clusterId)) continue;
-      const seen = withEpochs(this.#record.seen, { clusterId, lineage }, learnt);
-      if (seen !== this.#record.seen) {
-        await this.#note({ seen });
-        if (this.#record.lineage !== undefined) void this.storeSteps?.advance(stopped);
-      }
-      if (granted.length > 0) void this.#recordLayouts(granted, stopped);
+      if (granted.length > 0 && this.#source) void this.#recordLayouts(granted, stopped);
+      await sleep(timers, SETTLE_MS, stopped);
+      const learnt = this.#learnt;
+      if (learnt === undefined) continue;
+      this.#learnt = undefined;
+      await learnt;
+      if (this.#record.lineage !== undefined) void this.storeSteps?.advance(stopped);
     }
+    await this.#learnt;
+  }
+
+  async #lookUpSuccessors(signal: AbortSignal): Promise<readonly KeyEpoch[]> {
+    const epochs: KeyEpoch[] = [];
+    for (const [name, { keyspace, span }] of Array.from(this.#left)) {
+      this.#left.delete(name);
+      const key = span.startKey;
+      const found = await this.#with.client.directory
+        .lookup({ keyspace, key }, { signal })
+        .catch(asCoordinationError);
+      if (found instanceof CoordinationError) continue;
+      const { epoch, group } = found.route.descriptor;
+      epochs.push({ keyspace, key, epoch, group });
+    }
+    return epochs;
+  }
+
+  #learn(epochs: readonly KeyEpoch[]): void {
+    const source = this.#source;
+    if (source === undefined) return;
+    const seen = withEpochs(this.#record.seen, source, epochs);
+    if (seen !== this.#record.seen) this.#learnt = this.#note({ seen });
+  }
+
+  /** The cluster that grants the epochs. undefined: they must not be recorded. */
+  get #source(): Omit<SeenEpochs, "epochs"> | undefined {
+    const { clusterId } = this.#with.client;
+    const lineage = this.#clusterLineage;
+    if (clusterId === undefined || lineage === undefined) return undefined;
+    return isTrialCluster(clusterId) ? undefined : { clusterId, lineage };
   }
 
   /** No grant waits for this, because the root may be down. The next grant tries again. */

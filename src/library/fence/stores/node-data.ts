@@ -195,6 +195,8 @@ class LevelNodeData implements NodeData {
       }),
   };
   #meta: Meta;
+  /** A record that waits for its turn. Epochs that are written before then take it along. */
+  #nextLineage: Meta["lineage"];
   readonly #folder: string;
   readonly #store: Level<string, string>;
   readonly #closeStore: () => Promise<void>;
@@ -219,7 +221,10 @@ class LevelNodeData implements NodeData {
     this.lineage = {
       place: path.dirname(opened.folder),
       stored,
-      write: (lineage) => this.#inTurn(() => this.#putMeta({ lineage })),
+      write: (lineage) => {
+        this.#nextLineage = lineage;
+        return this.#inTurn(() => this.#write([]));
+      },
     };
     this.storeSerial = storeSerial ?? 0;
     this.predatesStoreSerial = storeSerial === undefined;
@@ -308,14 +313,19 @@ class LevelNodeData implements NodeData {
 
   async #write(epochs: readonly RememberedEpoch[]): Promise<void> {
     const change = this.#epochs.changeFor(epochs);
-    if (change.put.length === 0) return;
+    const lineage = this.#nextLineage;
+    if (change.put.length === 0 && lineage === undefined) return;
+    this.#nextLineage = undefined;
+    const meta = lineage === undefined ? this.#meta : { ...this.#meta, lineage };
     const batch = this.#store.batch();
+    if (lineage !== undefined) batch.put(META_KEY, sealed(META_KEY, metaToText(meta)));
     for (const old of change.drop) batch.del(EPOCH_PREFIX + spanKey(old));
     for (const next of change.put) {
       const key = EPOCH_PREFIX + spanKey(next);
       batch.put(key, sealed(key, epochToText(next)));
     }
     await batch.write({ sync: true });
+    this.#meta = meta;
     this.#epochs.apply(change);
   }
 }

@@ -3,6 +3,9 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { expectedOf } from "../../../../src/library/client/expected-range.ts";
 import type { ForwardTarget, KeyspaceOptions, Refusal, Result } from "../../../../src/index.ts";
+import { IDENTITY_NAMESPACE } from "../../../../src/library/replication/store/identity.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
 import { MemoryServer } from "../../../../src/testing/memory/memory-server.ts";
 import {
   type ApiServices,
@@ -90,6 +93,40 @@ test("an operator's move closes a range for two calls: confirm and accept", asyn
   const move = () => app.cadastre.client.moves.startMove({ ...range, toNodeId: "b" });
   const pauseMs = await pauseOf(app, move, () => app.nodes.get("b")?.ranges().length === 1);
   expect(pauseMs).toBeLessThan(2.5 * CALL_MS);
+});
+
+test("a move's new owner records its latest epoch with its marks, and stores step later", async () => {
+  const writes: string[] = [];
+  const open = Reflect.get(MemoryNodeData.prototype, "open");
+  const opening = vi.spyOn(MemoryNodeData.prototype, "open");
+  onTestFinished(() => opening.mockRestore());
+  opening.mockImplementation(async function (this: MemoryNodeData, name) {
+    const data = await open.call(this, name);
+    if (name !== "b") return data;
+    const lineage = there(data.lineage);
+    return {
+      ...data,
+      remember: async (marks) => {
+        await app.pass(1);
+        writes.push("marks are durable");
+        await data.remember(marks);
+      },
+      lineage: { ...lineage, write: (record) => (writes.push("record"), lineage.write(record)) },
+    };
+  });
+  const { app } = await start({ data: "local", splitAt: [] });
+  const applying = vi.spyOn(MemoryStore.prototype, "apply");
+  onTestFinished(() => applying.mockRestore());
+  const stepCount = (): number =>
+    applying.mock.calls.filter(([[change]]) => {
+      const key = Buffer.from(change?.entries[0]?.key ?? []).toString();
+      return change?.namespace === IDENTITY_NAMESPACE && key === "step";
+    }).length;
+  await app.startMove("b");
+  await app.until(() => app.node("b").ranges().length === 1);
+  expect([writes.slice(-2), stepCount()]).toEqual([["record", "marks are durable"], 0]);
+  await app.pass(200);
+  expect(stepCount()).toBe(2);
 });
 
 test("a take-over costs one renewal", async () => {

@@ -76,6 +76,22 @@ async function endAtEveryStep(
   }
 }
 
+test("a lineage record that comes in the same turn as epochs is in their write", async () => {
+  const data = await openNodeData(dataDir);
+  const record = { lineage: "one", unproven: [], seen: undefined };
+  const remembered = data.remember([ONE]);
+  const written = data.lineage?.write(record);
+  await remembered;
+  const bytes = statSync(newestFile(dataDir)).size;
+  await written;
+  expect(statSync(newestFile(dataDir)).size).toBe(bytes);
+  await data.noteStore(1);
+  await data.close();
+  const next = await openNodeData(dataDir);
+  expect([next.lineage?.stored, [...(next.marks?.() ?? [])]]).toMatchObject([record, [ONE]]);
+  await next.close();
+});
+
 test("the uuid is made once", async () => {
   const first = await openNodeData(dataDir);
   expect(first.dataUuid).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
