@@ -1,10 +1,14 @@
 /**
  * A storage node's copy of the keyspace records, which it needs to hash keys. A keyspace can be
- * created, or deleted and created again with another hash function, while the node runs. So a
- * keyspace's record is read again after each grant, before the range is served. Grants share one
- * read.
+ * created, or deleted and created again with another hash function, while the node runs. A grant
+ * shows that, and the record is then read before the range is served. Grants share one read.
+ *
+ * A grant does not show changed settings. So it always causes a read if the node acts on any: the
+ * copies of local data, the placement of unhealthy ranges, or a worker's number of partitions.
  */
 
+import { generationOfEpoch } from "../fence/lineage/own-data.ts";
+import type { Granted } from "../fence/lineage/keyspace-kinds.ts";
 import { leaseCall } from "../client/calls/lease-call.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
@@ -14,11 +18,15 @@ import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 
 /** All records are read when the copy has doubled and grown by so many, to drop deleted ones. */
 const GROWTH_MIN = 16;
+/** The identity of a keyspace whose name no earlier one has had, in a cluster never restored. */
+const FIRST_OF_NAME = "0/0";
 
-interface KnownOptions {
+export interface KnownOptions {
   readonly own: readonly string[];
   readonly stopped: AbortSignal;
   readonly withCounts: boolean;
+  /** The node has a health check, whose effect depends on the keyspace's `placement`. */
+  readonly needsPlacement: boolean;
 }
 
 export class KnownKeyspaces {
@@ -26,6 +34,9 @@ export class KnownKeyspaces {
   readonly #stopped: AbortSignal;
   /** A worker needs `partitions`, which only the shards know. */
   readonly #withCounts: boolean;
+  readonly #needsPlacement: boolean;
+  /** By name: the generation and epoch floor of the last grant, which tell its keyspace apart. */
+  readonly #identities = new Map<string, string>();
   /** See `neededKeyspaces`. */
   readonly #own: readonly string[];
   #records: Map<string, KeyspaceRecord>;
@@ -40,9 +51,10 @@ export class KnownKeyspaces {
   constructor(
     host: Host,
     records: ReadonlyMap<string, KeyspaceRecord>,
-    { own, stopped, withCounts }: KnownOptions,
+    { needsPlacement, own, stopped, withCounts }: KnownOptions,
   ) {
     this.#own = own;
+    this.#needsPlacement = needsPlacement;
     this.#withCounts = withCounts;
     this.#host = host;
     this.#records = new Map(records);
@@ -52,6 +64,16 @@ export class KnownKeyspaces {
 
   get(name: string): KeyspaceRecord | undefined {
     return this.#records.get(name);
+  }
+
+  /** Queues a read, unless the copy has all that the node needs for the granted range. */
+  onGranted({ epoch, epochFloor, keyspace }: Granted): void {
+    const identity = `${generationOfEpoch(epoch)}/${epochFloor ?? 0}`;
+    const record = this.#records.get(keyspace);
+    const isKnown = record && identity === (this.#identities.get(keyspace) ?? FIRST_OF_NAME);
+    if (!isKnown) this.#identities.set(keyspace, identity);
+    const needsSettings = this.#withCounts || this.#needsPlacement || record?.dataKind === "local";
+    if (!isKnown || needsSettings) this.refresh(keyspace);
   }
 
   /** Queues a read of one keyspace or of all that matter, or adds to the read that is queued. */
@@ -100,8 +122,11 @@ export class KnownKeyspaces {
         // A grant is waiting, and a late read must not be begun again and again (law 51).
         const how = { ...leaseCall({ signal }), names, withCounts: this.#withCounts };
         const read = await keyspacesByName(client, how);
-        for (const name of names ?? this.#records.keys())
-          if (!read.has(name)) this.#records.delete(name);
+        for (const name of names ?? this.#records.keys()) {
+          if (read.has(name)) continue;
+          this.#records.delete(name);
+          this.#identities.delete(name);
+        }
         for (const [name, one] of read) this.#records.set(name, this.#withPartitions(one));
         if (names === undefined) this.#sizeMax = 2 * read.size + GROWTH_MIN;
         return;

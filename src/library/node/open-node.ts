@@ -22,7 +22,7 @@ import {
   type JoinOptions,
   neededKeyspaces,
 } from "./join-options.ts";
-import { KnownKeyspaces } from "./known-keyspaces.ts";
+import { KnownKeyspaces, type KnownOptions } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
 import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
 import { openOwnData } from "./own-data.ts";
@@ -70,8 +70,7 @@ export async function openNode<Node>(
     await data.close();
     hooks.onStopped();
   };
-  const known = { own: neededKeyspaces(options), stopped, withCounts: hooks.isWorker };
-  const keyspaces = new KnownKeyspaces(host, records, known);
+  const keyspaces = new KnownKeyspaces(host, records, { ...needsOf(options, hooks), stopped });
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   const life: RangeLife = new RangeLife({
     ...world,
@@ -133,6 +132,11 @@ async function takeLocalSeat(
   if (!stopped.aborted) localNodes?.add(seat);
   stopped.addEventListener("abort", () => localNodes?.delete(seat), { once: true });
   return seat;
+}
+
+function needsOf(options: JoinOptions, { isWorker }: NodeHooks): Omit<KnownOptions, "stopped"> {
+  const needsPlacement = options.isHealthy !== undefined;
+  return { own: neededKeyspaces(options), withCounts: isWorker, needsPlacement };
 }
 
 function usersOf(

@@ -62,8 +62,7 @@ export async function reportLoads(
   /** When the next empty report is due. -Infinity: some shard gets a report in every round. */
   let restsUntilMs = -Infinity;
   for (let sequence = 1; ; sequence++) {
-    if (restsUntilMs === -Infinity) await sleep(timers, REPORT_EVERY_MS, signal);
-    else await untilRenewal({ ...parts, clock, timers }, restsUntilMs);
+    await untilRound({ ...parts, clock, timers }, restsUntilMs);
     if (signal.aborted) return;
     const first = {
       rangesWanted: REPORT_RANGES_MAX,
@@ -107,6 +106,18 @@ export async function reportLoads(
     // A shard that does not answer must not delay the next report to the others.
     void Promise.allSettled(sent).then(() => measures?.onReported());
   }
+}
+
+async function untilRound(
+  parts: Parts & Pick<SeatOptions, "clock" | "timers">,
+  restsUntilMs: number,
+): Promise<void> {
+  const { clock, stopped, timers } = parts;
+  const dueMs = clock.nowMs() + REPORT_EVERY_MS;
+  if (restsUntilMs === -Infinity) await sleep(timers, REPORT_EVERY_MS, stopped);
+  else await untilRenewal(parts, restsUntilMs);
+  // The process has been paused, perhaps with its whole fleet, and the renewals go first.
+  if (clock.nowMs() - dueMs > REPORT_EVERY_MS / 2) await sleep(timers, REPORT_EVERY_MS, stopped);
 }
 
 /** Waits for a renewal after half of the reports' interval, but at most for all of it. */

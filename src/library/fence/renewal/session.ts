@@ -6,7 +6,7 @@
  * One renewal is open at a time, and it is awaited for as long as its answer is of use (law 51).
  */
 
-import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
+import type { MonotonicMs } from "../../../common/base/brands.ts";
 import { largest, smallest } from "../../../common/base/collections/extremes.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { noteRenewedElsewhere } from "../../client/client.ts";
@@ -77,7 +77,7 @@ export class GroupSession {
   readonly #opener: SessionOpener;
   readonly #asked: AskedRenewals;
   readonly #sender: RenewalSender;
-  /** A renewal had no view to send, or one that was too old: this old. */
+  /** A renewal had no view to send, or one that was too old. */
   #awaitsView = false;
   #isRenewed = false;
   #isClusterAway = false;
@@ -87,7 +87,8 @@ export class GroupSession {
   #isRoutine = false;
   /** Another process is this incarnation, the group has said in these words. */
   #copied: string | undefined;
-  #tooOldAsOf: Revision | undefined;
+  /** The shard rejects a renewal with an older view than this. */
+  #viewFloor = 0;
   /** The conditions of `wakeUnless` that await the renewal under way; undefined: there is none. */
   #afterRenewal: (() => boolean)[] | undefined;
 
@@ -216,6 +217,8 @@ export class GroupSession {
       const { alreadyOpen, durations, header } = answer;
       const { revision } = header;
       emit({ kind: "sessionOpened", group, revision, alreadyOpen });
+      // A second session knows no changes from before it, and would reject an older view.
+      this.#viewFloor = this.#isRenewed && !alreadyOpen ? revision : 0;
       this.#on.step({ kind: "sessionOpened", durations });
       return this.#with.clock.nowMs();
     } catch (error) {
@@ -237,6 +240,7 @@ export class GroupSession {
     const { clock, prng, stopped } = this.#with;
     const intervalMs = this.#intervalMs();
     this.#isAskedFor = false;
+    this.#waker.clear();
     const startMs = clock.nowMs();
     const sent = this.#freshRenewal(startMs);
     if (sent === undefined) return startMs + intervalMs;
@@ -315,7 +319,7 @@ export class GroupSession {
     if (reason === "STALE_INCARNATION" || isAhead) return undefined;
     if (isCopied) this.#copied = message;
     if (reason === "VIEW_TOO_OLD") {
-      this.#tooOldAsOf = sent.asOf;
+      this.#viewFloor = sent.asOf + 1;
       // A watch that has moved on meanwhile works, and the next server may not. From a server
       // that is behind, its next frame comes sooner than a new snapshot would.
       if (this.#keeper.asOf === sent.asOf && !lateness.isLate) this.#repair.restart();
@@ -327,9 +331,9 @@ export class GroupSession {
   /** undefined while the view has to come, or to be refreshed. */
   #freshRenewal(firstSentMs: MonotonicMs): SentRenewal | undefined {
     const sent = this.#keeper.renewal(firstSentMs, unhealthyRanges(this.#with, this.#keeper));
-    this.#awaitsView = sent === undefined || sent.asOf === this.#tooOldAsOf;
+    this.#awaitsView = sent === undefined || sent.asOf < this.#viewFloor;
     if (!this.#awaitsView) return sent;
-    this.#repair.expect((this.#tooOldAsOf ?? 0) + 1);
+    this.#repair.expect(Math.max(1, this.#viewFloor));
     return undefined;
   }
 

@@ -28,18 +28,18 @@ interface Lapse {
 }
 
 export class Lapses {
-  readonly #leaseMsOf: (keyspace: string) => number | undefined;
+  readonly #leaseMsOf: (group: GroupId, keyspace: string) => number | undefined;
   readonly #lapses = new Map<string, Lapse>();
   readonly #renewedAtMs = new Map<GroupId, number>();
 
-  constructor(leaseMsOf: (keyspace: string) => number | undefined) {
+  constructor(leaseMsOf: (group: GroupId, keyspace: string) => number | undefined) {
     this.#leaseMsOf = leaseMsOf;
   }
 
   onEvent(event: SeatEvent): void {
     if (event.kind === "expired") {
       const { atMs, group, keyspace } = event;
-      const [key, leaseMs = Infinity] = [keyOf(group, keyspace), this.#leaseMsOf(keyspace)];
+      const [key, leaseMs = Infinity] = [keyOf(group, keyspace), this.#leaseMsOf(group, keyspace)];
       this.#lapses.set(key, { ...this.#lapses.get(key), group, leaseMs, atMs });
     } else if (event.kind === "renewed") this.#onRenewed(event.group, event.atMs, event.tookMs);
   }
@@ -51,7 +51,7 @@ export class Lapses {
 
   /** The renewals may be arriving all the same, and then the leases never end at the cluster. */
   hearsNoRenewal(group: GroupId, keyspace: string, nowMs: number): boolean {
-    const leaseMs = this.#leaseMsOf(keyspace) ?? Infinity;
+    const leaseMs = this.#leaseMsOf(group, keyspace) ?? Infinity;
     const renewedAtMs = this.#renewedAtMs.get(group) ?? nowMs;
     this.#renewedAtMs.set(group, renewedAtMs);
     return nowMs - renewedAtMs >= UNHEARD_SHARE * leaseMs;

@@ -63,7 +63,10 @@ export class RangeLife implements RangeUsers {
     const { isHealthy, warn } = parts;
     this.#parts = parts;
     this.participants = parts.participants;
-    this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
+    this.#lapses = new Lapses((group, keyspace) => {
+      const shard = this.ranges.shards.find(({ keeper }) => keeper.group === group);
+      return shard?.keeper.durations.get(keyspace)?.durationMs;
+    });
     const report = this.reportNow;
     this.#incoming = new Incoming({ ...parts, ranges: () => this.ranges, report });
     const failedFlushes = new FailedFlushes(parts.clock, () => report());

@@ -33,6 +33,8 @@ const HEARD_RETRY_MS_MAX = 500;
 const GAP_MS = 10;
 /** A change that is not urgent ends a rest after this time. */
 const CHANGE_MS = 500;
+/** A timer that is so late shows that the process has been paused. */
+const PAUSE_MS = 2_000;
 const LEAVING_MS = 50;
 /** An ask that has gone may have become a grant, which the watch has yet to show. */
 const CALL_OFF_MS = 1_000;
@@ -174,6 +176,9 @@ export class ReadinessReports {
       const leftMs = dueMs - clock.nowMs();
       if (leftMs < 1) return;
       await this.#waker.pause(timers, leftMs, stopped);
+      // The process has been paused. Its renewal goes first, and may well change the report.
+      const wasPaused = clock.nowMs() - dueMs > PAUSE_MS && !this.#isWoken && !this.#isUrgent;
+      if (wasPaused) return sleep(timers, CHANGE_MS, stopped);
     }
   }
 

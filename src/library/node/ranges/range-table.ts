@@ -42,7 +42,7 @@ export interface RangeTableParts extends Omit<HandOverParts, "pace" | "polls"> {
   readonly releaseMs: number;
   readonly flushConcurrency?: number | undefined;
   readonly client: { readonly clusterId: string | undefined };
-  readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
+  readonly keyspaces: Pick<KnownKeyspaces, "onGranted" | "whenFresh">;
   /** Runs the application's health check. */
   readonly probe: (entry: RangeEntry) => void;
   /** A range has become ready, or unready. */
@@ -88,7 +88,8 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const { hold, kind } = event;
     const [entry, isAsked] = [entryOf(hold), kind === "draining" && hold.handOver !== undefined];
     if (kind === "granted") {
-      this.#parts.keyspaces.refresh(hold.keyspace);
+      const { epoch, keyspace, template } = hold;
+      this.#parts.keyspaces.onGranted({ epoch, keyspace, epochFloor: template.epochFloor });
       this.#unsettle(entry);
     } else if (kind === "held") {
       // The record may have changed since the grant.

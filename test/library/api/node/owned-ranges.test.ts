@@ -17,7 +17,7 @@ function spanText({ endKey = EMPTY_BYTES, startKey }: Span): string {
 function tableAfter(events: Sent[], timers: VirtualClock, hear: (line: string) => unknown) {
   const on = (name: string) => (range: OwnedRange) => hear(`${name} ${spanText(range.span)}`);
   const ranges = new RangeTable({
-    keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
+    keyspaces: { onGranted: () => {}, whenFresh: () => Promise.resolve() },
     timers,
     clock: timers,
     client: { clusterId: "c" },
