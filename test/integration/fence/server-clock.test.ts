@@ -46,6 +46,8 @@ test("a server's wall clock neither ends a lease nor makes it longer", async () 
     expect(leaseRemainingMs).toBeGreaterThan(0);
     expect(leaseRemainingMs).toBeLessThanOrEqual(LEASE_MS);
   }
+  // While no node renews, the lease would be held.
+  await startOwner(cluster.endpoints, "n2");
   await killOwner(owner);
   await until(async () => (await look()).range.descriptor.owner === undefined, 2 * LEASE_MS);
 });

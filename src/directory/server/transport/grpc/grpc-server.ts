@@ -49,6 +49,7 @@ import {
   watchHandler,
 } from "./streams/watch-handler.ts";
 import { watchManyHandler } from "./streams/watch-many-handler.ts";
+import { HOLD_MS_MAX } from "../../peers/pace/held-time.ts";
 
 export interface GrpcServerOptions extends BugReports {
   readonly services: ApiServices;
@@ -97,7 +98,8 @@ const SERVER_OPTIONS = {
   "grpc.max_send_message_length": ANSWER_BYTES_MAX,
   // A client that is gone without a word is noticed, and its watches end.
   "grpc.keepalive_time_ms": 20_000,
-  "grpc.keepalive_timeout_ms": 10_000,
+  // A stalled node keeps its connection as long as its leases (law 59), or its fleet would redial.
+  "grpc.keepalive_timeout_ms": HOLD_MS_MAX + 10_000,
   "grpc.enable_channelz": 0,
 } as const;
 
