@@ -124,33 +124,29 @@ export class Participants {
   }
 
   /** Waits for all but those in `done`, and adds those that succeed. Returns the first error. */
-  call(call: Call, done?: Set<unknown>): Promise<Error | undefined> {
+  call(call: Call, done: Set<unknown> = new Set()): Promise<Error | undefined> {
     if (call.name === "stopped") return this.#call(call, done);
     const args = [call.subject] as AllEvents[keyof AllEvents];
     return this.#parts.observe(call.name, args, () => this.#call(call, done));
   }
 
-  /** A node may regain 100,000 ranges at once, so a listener that just returns costs no promise. */
-  async #call(call: Call, done: Set<unknown> | undefined): Promise<Error | undefined> {
+  async #call(call: Call, done: Set<unknown>): Promise<Error | undefined> {
     const { entry, name, subject } = call;
-    const unfinished: Promise<unknown>[] = [];
-    const once = (callee: unknown, run: () => unknown): void => {
-      if (done?.has(callee) === true) return;
-      try {
-        const result = run();
-        if (done === undefined && !isThenable(result)) return;
-        unfinished.push(Promise.resolve(result).then(() => done?.add(callee)));
-      } catch (error) {
-        unfinished.push(Promise.reject(toError(error)));
-      }
+    const once = async (callee: unknown, run: () => unknown): Promise<void> => {
+      if (!done.has(callee)) await run();
+      done.add(callee);
     };
     const node = this.#parts.node();
-    const participants = this.all.filter((one) => concerns(call, one));
-    for (const one of this.#listeners(name)) once(one, () => one.call(node, subject));
-    for (const one of participants)
-      once(one, () => (Reflect.get(one, name) as Listener | undefined)?.call(one, subject, entry));
-    if (unfinished.length === 0) return undefined;
-    const errors = errorsOf(await Promise.allSettled(unfinished));
+    const results = await Promise.allSettled([
+      ...this.#listeners(name).map((one) => once(one, () => one.call(node, subject))),
+      ...this.all
+        .filter((one) => concerns(call, one))
+        .map((one) => {
+          const method = Reflect.get(one, name) as Listener | undefined;
+          return once(one, () => method?.call(one, subject, entry));
+        }),
+    ]);
+    const errors = errorsOf(results);
     if (name === "acquired" && errors.length > 0) discardPrepared(subject);
     // A listener that ends because its signal has aborted has done what it should.
     const isAborted = (error: Error): boolean =>
@@ -164,10 +160,6 @@ export class Participants {
   #listeners(name: keyof AllEvents): Listener[] {
     return (this.#parts.node()?.rawListeners(name) ?? []) as Listener[];
   }
-}
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
 function errorsOf(results: readonly PromiseSettledResult<unknown>[]): Error[] {

@@ -30,8 +30,8 @@ export class PendingLosses {
     this.#added.add(range);
     const earlier = this.#find(range);
     for (const { span } of earlier) losses.delete(span.startKey);
-    const { done: all, span } = joined({ span: range.span, done: listeners }, earlier);
-    const done = all.then(() => {
+    const [span = range.span] = joinSpans([range.span, ...earlier.map((loss) => loss.span)]);
+    const done = Promise.all([listeners, ...earlier.map((loss) => loss.done)]).then(() => {
       if (losses.get(span.startKey)?.done !== done) return;
       losses.delete(span.startKey);
       if (losses.size === 0) this.#byKeyspace.delete(range.keyspace);
@@ -60,24 +60,14 @@ export class PendingLosses {
 
   #find({ keyspace, span }: KeyspaceSpan): Loss[] {
     const losses = this.#byKeyspace.get(keyspace);
-    // Ranges mostly come in key order, and then all losses end before this one.
-    const lastEnd = losses?.last()?.[1].span.endKey;
-    if (losses === undefined || (lastEnd && compareBytes(lastEnd, span.startKey) <= 0)) return [];
     const found: Loss[] = [];
-    const from = losses.floor(span.startKey)?.[0] ?? span.startKey;
-    for (const [startKey, loss] of losses.entriesFrom(from)) {
+    const from = losses?.floor(span.startKey)?.[0] ?? span.startKey;
+    for (const [startKey, loss] of losses?.entriesFrom(from) ?? []) {
       if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) break;
       if (spansOverlap(loss.span, span)) found.push(loss);
     }
     return found;
   }
-}
-
-function joined(next: Omit<Loss, "sinceMs">, earlier: readonly Loss[]): Omit<Loss, "sinceMs"> {
-  if (earlier.length === 0) return next;
-  const all = [next, ...earlier];
-  const [span = next.span] = joinSpans(all.map((loss) => loss.span));
-  return { span, done: Promise.all(all.map((loss) => loss.done)) };
 }
 
 function oldestMs(losses: readonly Loss[]): number {

@@ -56,7 +56,7 @@ export class RangeEntry implements ParticipantEntry {
 
   update(change: Partial<RangeStatus>): void {
     const status = { ...this.status, ...change };
-    this.status = isIdle(status) ? IDLE : status;
+    this.status = Object.values(status).some(Boolean) ? status : IDLE;
   }
 
   get application(): unknown {
@@ -98,10 +98,4 @@ export class RangeEntry implements ParticipantEntry {
     const lists = parts.flatMap((part) => part.#requests ?? []);
     if (lists.length > 0) this.requests.adopt(lists, this.range.span);
   }
-}
-
-function isIdle(status: RangeStatus): boolean {
-  let field: keyof RangeStatus;
-  for (field in status) if (status[field]) return false;
-  return true;
 }
