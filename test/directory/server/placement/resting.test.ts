@@ -86,10 +86,10 @@ test("a node whose renewals go unanswered sends no load reports", async () => {
   expect(load.mock.calls.length).toBe(0);
 });
 
-test("after a grant, a node reads the record of that keyspace alone", async () => {
+test("after a grant, a node with a health check reads that keyspace's record alone", async () => {
   const placed = await VirtualNodes.with([]);
   for (const name of ["x", "y", "z"]) await placed.create({ placement: "manual" }, name);
-  await placed.join("a");
+  await placed.join("a", { isHealthy: () => true });
   const list = vi.spyOn(placed.client.keyspaces, "listKeyspaces");
   await placed.until({ a: 12 });
   const answers = await Promise.all(
