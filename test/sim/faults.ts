@@ -125,7 +125,7 @@ export class Faults {
   #disturbHold(): void {
     const { prng, servers, trace } = this.#world;
     const holder = servers.running.find(
-      ({ process }) => process?.core?.groups.shards.get(SHARD)?.silence.missingIds,
+      ({ process }) => process?.core?.groups.shards.get(SHARD)?.silence.isHeld,
     );
     if (this.#isOver || holder === undefined) return;
     trace.count("holds");

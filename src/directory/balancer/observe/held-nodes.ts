@@ -17,12 +17,12 @@ export class HeldNodes {
     return hold === undefined ? 0 : hold.toMs - hold.fromMs;
   }
 
-  observe({ missingIds, nowMs }: Moment, runs: ReadonlyMap<string, Run>): void {
+  observe({ isHeld, missingIds = new Set(), nowMs }: Moment, runs: ReadonlyMap<string, Run>): void {
     for (const [nodeId, { fromMs, toMs }] of this.#holds) {
       const isBack = (runs.get(nodeId)?.aliveAtMs ?? fromMs) > fromMs;
       if (isBack || nowMs - toMs > MEMORY_MS) this.#holds.delete(nodeId);
     }
-    for (const nodeId of missingIds ?? []) {
+    for (const nodeId of isHeld === true ? missingIds : []) {
       const hold = this.#holds.get(nodeId);
       if (hold === undefined) this.#holds.set(nodeId, { fromMs: nowMs, toMs: nowMs });
       else hold.toMs = nowMs;

@@ -31,8 +31,8 @@ export class Outages {
   }
 
   observe(moment: Moment, runs: ReadonlyMap<string, Run>): void {
-    const { missingIds, nowMs, root, shard, stamp } = moment;
-    const isHold = missingIds?.size === shard.sessions.size;
+    const { isHeld, missingIds, nowMs, root, shard, stamp } = moment;
+    const isHold = isHeld === true && missingIds?.size === shard.sessions.size;
     const isCalm = isUnchanged(moment, this.#stamp) && nowMs < this.#dueAtMs && !isHold;
     const hasNews = (): boolean => [...runs.values()].some(({ aliveAtMs }) => aliveAtMs === nowMs);
     if (isCalm && (this.#outages.size === 0 || !hasNews())) return;

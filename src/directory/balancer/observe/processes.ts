@@ -34,7 +34,9 @@ export interface Moment {
   readonly logTimeMs: number;
   /** It differs after any change of the root or the shard but a renewal. undefined: not known. */
   readonly stamp?: number;
-  /** While the leader holds log time for silent nodes (law 59): those that are not back. */
+  /** The leader holds log time for silent nodes (law 59). */
+  readonly isHeld?: boolean;
+  /** The nodes of the last such hold that are not back. */
   readonly missingIds?: ReadonlySet<string> | undefined;
 }
 

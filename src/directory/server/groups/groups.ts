@@ -59,7 +59,7 @@ import { type Bytes, utf8ToBytes } from "../../../common/base/bytes.ts";
 import { crc32c } from "../../../common/base/crc32c.ts";
 import type { ShardRequest } from "../../machine/shard/commands.ts";
 import { ShardMachine } from "../../machine/shard/machine.ts";
-import { Silence } from "./silence.ts";
+import { endsHolds, Silence } from "./silence.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
 export type RaftBounds = Pick<
@@ -167,7 +167,8 @@ export function startGroups(options: GroupsOptions): ServerGroups {
   };
   const [ofRoot, ...ofShards] = loaded;
   const root = startReplica(shared, defined(ofRoot, "a store holds the root"), rootMachine, {
-    onApplied: ({ answer }) => {
+    onApplied: ({ answer }, request) => {
+      if (endsHolds(request)) for (const { silence } of shards.all.values()) silence.end();
       if (answer?.result.kind === "digestMarked") options.onDigestMark(ROOT_GROUP);
       onRootChanged();
     },
@@ -263,8 +264,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       history.add(revision, events);
       counts.note({ answer, events, summonedNodeIds }, machine.state);
       const { isLeaderReady, term } = access.replica.core;
-      const rootRevision = shared.rootMachine.revision;
-      silence.noteEntry(request, isLeaderReady ? { term, rootRevision } : undefined);
+      silence.noteEntry(request, isLeaderReady ? term : undefined);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       const { handedOn, inbound, sessions } = machine.state;
       if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);

@@ -4,6 +4,7 @@
  * on safety: slower log time only makes the service wait longer (law 7).
  */
 
+import type { RootCommand, RootRequest } from "../../machine/root/commands.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import type { ShardCommand, ShardRequest } from "../../machine/shard/commands.ts";
 import {
@@ -40,6 +41,16 @@ const ACTS: ReadonlySet<string> = new Set<ShardCommand["kind"]>([
   "deleteKeyspace",
   "sealSpan",
 ]);
+const ROOT_ACTS: ReadonlySet<string> = new Set<RootCommand["kind"]>([
+  "registerNode",
+  "drainNode",
+  "updateKeyspace",
+]);
+
+/** Whether this entry of the root ends the holds of all shards. */
+export function endsHolds(request: RootRequest | undefined): boolean {
+  return request !== undefined && ROOT_ACTS.has(request.command.kind);
+}
 
 /** The shard as its leader sees it at a tick. */
 export interface Led {
@@ -52,63 +63,63 @@ export interface Led {
   readonly stamp: number;
 }
 
-/** What this server knew when it led a renewal. */
-interface Renewed {
+/** The nodes of the last hold that have not renewed since, and still have their sessions. */
+interface Missing {
+  readonly ids: Set<string>;
   readonly term: number;
-  readonly rootRevision: number;
-}
-
-interface Hold {
   /** The shard's order when the hold began, and when the nodes were last counted. */
   readonly order: number;
   seenOrder: number;
-  /** No process has registered from the last renewal before the hold up to this revision. */
-  rootRevision: number;
-  readonly missingIds: Set<string>;
   firstBackAtMs: number | undefined;
 }
 
 export class Silence {
-  /** The last renewal. Each hold needs a new one, in the same term. */
-  #renewed: Renewed | undefined;
+  /** The term in which this server led the last renewal. Each hold needs a new one. */
+  #renewedInTerm: number | undefined;
   /** Some node is not silent before this log time, so no tick need look at the sessions. */
   #calm: { readonly untilMs: number; readonly stamp: number } | undefined;
-  #hold: Hold | undefined;
+  #missing: Missing | undefined;
+  #isHeld = false;
 
-  /** During a hold, the nodes that are not back. Log time is too slow to show their silence. */
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
+  /** Log time does not show how long these nodes have been silent, even after the hold. */
   get missingIds(): ReadonlySet<string> | undefined {
-    return this.#hold?.missingIds;
+    return this.#missing?.ids;
   }
 
   /** Log time is held, and no node has come back yet. */
   get isTotal(): boolean {
-    return this.#hold !== undefined && this.#hold.firstBackAtMs === undefined;
+    return this.#isHeld && this.#missing?.firstBackAtMs === undefined;
   }
 
-  /** After every entry. `now` is undefined unless this server is the shard's ready leader. */
-  noteEntry(request: ShardRequest | undefined, now: Renewed | undefined): void {
-    if (request === undefined || now === undefined || isAct(request)) this.end();
-    else if (request.command.kind === "renew") this.#renewed = now;
+  /** After every entry. `term` is undefined unless this server is the shard's ready leader. */
+  noteEntry(request: ShardRequest | undefined, term: number | undefined): void {
+    if (request === undefined || term === undefined || this.#isAct(request)) this.end();
+    else if (request.command.kind === "renew") this.#renewedInTerm = term;
   }
 
   /** Ends the hold. No other begins before a node has renewed. */
   end(): void {
-    this.#hold = undefined;
-    this.#renewed = undefined;
+    this.#isHeld = false;
+    this.#renewedInTerm = undefined;
   }
 
   /** Returns whether log time should stand still. `led` is undefined on any other server. */
   tick(led: Led | undefined): boolean {
-    if (led === undefined || led.term !== this.#renewed?.term) this.end();
-    else if (this.#hold === undefined) this.#look(led, this.#renewed);
-    if (led === undefined || this.#hold === undefined) return false;
-    if (hasNewProcess(this.#hold, led.root)) this.end();
+    if (this.#missing && (led?.term !== this.#missing.term || !areMissing(this.#missing, led)))
+      this.#missing = undefined;
+    if (led === undefined || led.term !== this.#renewedInTerm) this.end();
+    else if (!this.#isHeld) this.#look(led);
     // The nodes that are back have renewed, so another hold may follow.
-    else if (isOver(this.#hold, led)) this.#hold = undefined;
-    return this.#hold !== undefined;
+    else if (this.#missing === undefined) this.#isHeld = false;
+    else this.#isHeld = led.nowMs - (this.#missing.firstBackAtMs ?? led.nowMs) < AWAITED_MS;
+    return this.#isHeld;
   }
 
-  #look({ logTimeMs, root, stamp, state }: Led, { rootRevision }: Renewed): void {
+  #look({ logTimeMs, root, stamp, state, term }: Led): void {
     if (this.#calm?.stamp === stamp && logTimeMs < this.#calm.untilMs) return;
     for (const session of state.sessions.values()) {
       const untilMs = missedAtMs(state, session);
@@ -120,38 +131,35 @@ export class Silence {
       (root.nodes.get(nodeId)?.incarnation ?? 0) > incarnation;
     const hasLeases = sessions.some(({ held }) => held.toValues().some(({ size }) => size > 0));
     if (!hasLeases || state.sessions.toValues().some(isReplaced)) return this.end();
-    const { leaseOrder: order } = state;
-    const missingIds = new Set(sessions.map(({ nodeId }) => nodeId));
-    this.#hold = { order, seenOrder: order, rootRevision, missingIds, firstBackAtMs: undefined };
+    const [ids, order] = [new Set(sessions.map(({ nodeId }) => nodeId)), state.leaseOrder];
+    this.#missing = { ids, term, order, seenOrder: order, firstBackAtMs: undefined };
+    this.#isHeld = true;
+  }
+
+  #isAct({ actor, command }: ShardRequest): boolean {
+    if (command.kind === "pack") return command.requests.some((one) => this.#isAct(one));
+    // While every node is silent, a release is an operator's.
+    if (command.kind === "release" || command.kind === "giveUp") return this.isTotal;
+    return ACTS.has(command.kind) && actor !== "planner";
   }
 }
 
-function isAct({ actor, command }: ShardRequest): boolean {
-  if (command.kind === "pack") return command.requests.some(isAct);
-  return ACTS.has(command.kind) && actor !== "planner";
-}
-
-/** An incarnation is the revision at which its process registered. */
-function hasNewProcess(hold: Hold, { nodes, revision }: RootState): boolean {
-  const { rootRevision } = hold;
-  hold.rootRevision = revision;
-  return revision > rootRevision && nodes.toValues().some((one) => one.incarnation > rootRevision);
-}
-
-function isOver(hold: Hold, { nowMs, state }: Led): boolean {
-  if (state.leaseOrder !== hold.seenOrder) {
-    hold.seenOrder = state.leaseOrder;
+/** Strikes off the nodes that are back or gone, and returns whether any are left. */
+function areMissing(missing: Missing, { nowMs, state }: Led): boolean {
+  if (state.leaseOrder !== missing.seenOrder) {
+    missing.seenOrder = state.leaseOrder;
     for (const { nodeId, standings } of state.sessions.values()) {
-      if ((standings.get(BASE_KEYSPACE_ID)?.extensions.at(-1)?.order ?? 0) <= hold.order) continue;
-      hold.missingIds.delete(nodeId);
-      hold.firstBackAtMs ??= nowMs;
+      const order = standings.get(BASE_KEYSPACE_ID)?.extensions.at(-1)?.order ?? 0;
+      if (order <= missing.order) continue;
+      missing.ids.delete(nodeId);
+      missing.firstBackAtMs ??= nowMs;
     }
   }
-  for (const nodeId of hold.missingIds) {
-    if (state.sessions.has(nodeId)) return nowMs - (hold.firstBackAtMs ?? nowMs) >= AWAITED_MS;
-    hold.missingIds.delete(nodeId);
+  for (const nodeId of missing.ids) {
+    if (state.sessions.has(nodeId)) return true;
+    missing.ids.delete(nodeId);
   }
-  return true;
+  return false;
 }
 
 /** The log time at which the session will have missed a renewal, at its own interval. */

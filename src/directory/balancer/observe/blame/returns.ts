@@ -63,9 +63,13 @@ export class Returns {
       hasNews ||= state !== loss.state;
       loss.state = state;
     }
+    // When all are back, nobody is awaited, and a node that dies next fails over as ever.
+    const areAllBack =
+      hasNews && [...this.#losses.values()].every((one) => one.state === "renewed");
+    if (areAllBack) this.#awaitedUntilMs = -Infinity;
     // Most of the others must have been lost too.
     if (!hasNews || this.#losses.size - 1 <= keptCount) return [];
-    this.#awaitedUntilMs = logTimeMs + AWAITED_MS;
+    if (!areAllBack) this.#awaitedUntilMs = logTimeMs + AWAITED_MS;
     return returnedIds;
   }
 }

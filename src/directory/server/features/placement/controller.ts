@@ -94,6 +94,7 @@ export class PlacementController {
       nowMs,
       logTimeMs,
       stamp: root.revision + counts.otherChanges + counts.changes,
+      isHeld: silence.isHeld,
       missingIds: silence.missingIds,
       advisor: this.#advisor,
       cursors: new Map(),

@@ -12,6 +12,7 @@ import type { GrantQueue, ViewSource } from "../../../balancer/view/read-cluster
 import { defined } from "../../../../common/base/assert.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import { roomOf } from "../../../machine/shard/grants/pacing.ts";
+import { nodeView } from "../../../balancer/view/read-node.ts";
 
 export const WINDOW_TUNING = {
   /** The window begins at its least size, which is larger in a very large fleet. */
@@ -34,6 +35,8 @@ interface Planned {
   readonly descriptorRevision: number;
   /** The root replaces this record, and a node's profile, when an operator changes it. */
   readonly keyspace: object | undefined;
+  readonly wasTargetSound: boolean;
+  readonly wasHolderSound: boolean;
 }
 
 interface Lane {
@@ -76,15 +79,23 @@ export class GrantWindow implements GrantQueue {
   }
 
   /** The steps have been planned from this source. */
-  add({ nowMs, root, shard }: ViewSource, steps: readonly Grant[]): void {
+  add(source: ViewSource, steps: readonly Grant[]): void {
     if (steps.length === 0) return;
+    const { nowMs, root, shard } = source;
+    const isSound = soundness(source);
     if (nowMs - this.#usedAtMs > WINDOW_TUNING.forgetMs)
       [this.#size, this.#quickestMs] = [0, Infinity];
     for (const step of steps) {
       const { rangeId, toNodeId: nodeId } = step;
       const { keyspaceId, status } = defined(shard.rangesById.get(rangeId), "it was just planned");
-      const keyspace = root.keyspaces.get(keyspaceId);
-      const planned = { step, keyspaceId, descriptorRevision: status.descriptorRevision, keyspace };
+      const planned = {
+        step,
+        keyspaceId,
+        descriptorRevision: status.descriptorRevision,
+        keyspace: root.keyspaces.get(keyspaceId),
+        wasTargetSound: isSound(nodeId, keyspaceId),
+        wasHolderSound: isSound(step.fromNodeId, keyspaceId),
+      };
       this.#count(planned, 1);
       if (this.#lanes.get(nodeId)?.waiting.push(planned) !== undefined) continue;
       const incarnation = shard.sessions.get(nodeId)?.incarnation;
@@ -147,6 +158,7 @@ export class GrantWindow implements GrantQueue {
   /** Takes a batch for each of the next nodes that there is room for. */
   #take(source: ViewSource): Planned[] {
     const taken: Planned[] = [];
+    const isSound = soundness(source);
     const served: [string, Lane][] = [];
     for (const [nodeId, lane] of this.#lanes) {
       if (this.#open.size >= this.#size || taken.length >= WINDOW_TUNING.sentMax) break;
@@ -155,7 +167,7 @@ export class GrantWindow implements GrantQueue {
       if (room === 0) continue;
       const batch: Planned[] = [];
       for (const one of lane.waiting.splice(0, room ?? Infinity)) {
-        if (room !== undefined && isCurrent(source, one)) batch.push(one);
+        if (room !== undefined && isCurrent(source, one, isSound)) batch.push(one);
         else this.#count(one, -1);
       }
       this.#lanes.delete(nodeId);
@@ -206,9 +218,35 @@ function roomFor(source: ViewSource, nodeId: string, lane: Lane): number | undef
   return Math.min(WINDOW_TUNING.batchMax, roomOf(shard, session));
 }
 
-function isCurrent({ root, shard }: ViewSource, planned: Planned): boolean {
+function isCurrent({ root, shard }: ViewSource, planned: Planned, isSound: IsSound): boolean {
   const { descriptorRevision, keyspace, keyspaceId, step } = planned;
   if (root.keyspaces.get(keyspaceId) !== keyspace) return false;
   if (shard.keyspaces.get(keyspaceId)?.isClosed !== false) return false;
+  // The target has fallen sick (law 39), or the last owner is back and comes first (law 35).
+  if (planned.wasTargetSound && !isSound(step.toNodeId, keyspaceId)) return false;
+  if (!planned.wasHolderSound && isSound(step.fromNodeId, keyspaceId)) return false;
   return shard.rangesById.get(step.rangeId)?.status.descriptorRevision === descriptorRevision;
+}
+
+type IsSound = (nodeId: string | undefined, keyspaceId: number) => boolean;
+
+/** Tells whether a node renews and is not known to fail. It reads each node only once. */
+function soundness(source: ViewSource): IsSound {
+  const { readiness, root, shard } = source;
+  const known = new Map<number, Map<string, boolean>>();
+  const judge = (nodeId: string, keyspaceId: number): boolean => {
+    const [record, keyspace] = [root.nodes.get(nodeId), shard.keyspaces.get(keyspaceId)];
+    if (record === undefined || keyspace === undefined) return false;
+    const { blame, health, storeError } = nodeView(source, record);
+    if (health !== "up" || blame !== undefined || storeError !== undefined) return false;
+    const { state = "ready" } = readiness?.fitness(source, keyspace, nodeId, 0) ?? {};
+    return state === "ready" || state === "unheard";
+  };
+  return (nodeId, keyspaceId) => {
+    if (nodeId === undefined) return false;
+    const nodes = known.get(keyspaceId) ?? new Map<string, boolean>();
+    const isSound = nodes.get(nodeId) ?? judge(nodeId, keyspaceId);
+    known.set(keyspaceId, nodes.set(nodeId, isSound));
+    return isSound;
+  };
 }

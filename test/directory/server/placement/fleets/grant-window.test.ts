@@ -1,10 +1,11 @@
 // The grants of a new map or a large outage leave as fast as their nodes accept them (law 59).
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { WINDOW_TUNING } from "../../../../../src/directory/server/features/placement/grant-window.ts";
 import { SHARD } from "../../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 import { pass } from "../../../../kit/virtual/time.ts";
 import { there } from "../../../../kit/there.ts";
+import { Readiness } from "../../../../../src/directory/balancer/observe/readiness/readiness.ts";
 
 const NEVER = new Promise<never>(() => {});
 const { forgetMs, nodesMin } = WINDOW_TUNING;
@@ -128,6 +129,43 @@ test("a node that is drained or dies gets none of the grants that waited for it"
     return state().keyspaces.toValues()[0]?.unownedCount === 0;
   }, 10_000);
   expect([everIds.has(drainedId), everIds.has(deadId), served() > 0]).toEqual([false, false, true]);
+});
+
+test("a range goes back to an owner that returns while its grant waits (law 35)", async () => {
+  const { delayAccepts, place, placed, served, state } = await fleetOf(110, 40);
+  const keyspace = there(state().keyspaces.toValues()[0]);
+  await place();
+  await placed.cluster.until(() => served() === 4_400);
+  const ids = [...placed.nodes.keys()].slice(0, 40);
+  await place("manual");
+  for (const id of ids) await placed.kill(id);
+  await placed.pass(11_000);
+  delayAccepts(() => 2_000);
+  await place();
+  await placed.pass(300);
+  for (const id of ids) await placed.join(id);
+  const { unownedCount } = keyspace;
+  expect(unownedCount).toBeGreaterThan(1_000);
+  await placed.cluster.until(() => keyspace.unownedCount === 0);
+  const counts = ids.map((id) => state().sessions.get(id)?.held.toValues()[0]?.size ?? 0);
+  expect(counts.reduce((a, b) => a + b)).toBe(unownedCount);
+});
+
+test("a node that falls sick gets none of the grants that waited for it (law 39)", async () => {
+  const { delayAccepts, place, placed, state } = await fleetOf(120);
+  delayAccepts(() => Infinity);
+  await place();
+  await placed.pass(300);
+  const sick = { state: "sick", room: 0, isServing: false, reportAgeMs: 0 };
+  const { fitness } = Readiness.prototype;
+  const spy = vi.spyOn(Readiness.prototype, "fitness").mockImplementation(function (...args) {
+    return args[2] === "n99" ? sick : fitness.apply(this, args);
+  });
+  onTestFinished(() => spy.mockRestore());
+  delayAccepts(() => 0);
+  const keyspace = there(state().keyspaces.toValues()[0]);
+  await placed.cluster.until(() => keyspace.unownedCount === 0);
+  expect(state().sessions.get("n99")?.held.size).toBe(0);
 });
 
 test("a keyspace that becomes manual gets none of the grants that waited", async () => {

@@ -1,5 +1,5 @@
 // The leader holds log time while every node of a shard is silent (law 59), on virtual time.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { AWAITED_MS } from "../../../../../src/directory/server/groups/silence.ts";
 import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/held-time.ts";
 import { WAIT, SHARD } from "../../../../kit/virtual/cluster.ts";
@@ -8,6 +8,7 @@ import { there } from "../../../../kit/there.ts";
 import { Site } from "../../../../sim/gray/overload/site.ts";
 import { GRACE_MS } from "../../../../../src/common/base/time/lease-timing.ts";
 import { freshId } from "../../../../kit/virtual/calls.ts";
+import { pass } from "../../../../kit/virtual/time.ts";
 
 async function stalledSite(stallMs: number) {
   const site = new Site(1, { nodeCount: 6, scale: 1, hasTls: false, periodMs: 100 });
@@ -44,7 +45,7 @@ test("a stalled fleet is served again at once, without a grant, and is named mea
   for (const { clock } of site.nodes) clock.resume();
   await site.pass(300);
   expect([site.lapses.length, site.servedCount]).toEqual([site.rangeCount, site.rangeCount]);
-  expect(shard.silence.missingIds).toBeUndefined();
+  expect(shard.silence.isHeld).toBe(false);
   await site.pass(20_000);
   expect([newGrants(), shard.counts.leaseExpiries, await site.problems()]).toEqual([0, 0, []]);
 });
@@ -65,7 +66,7 @@ test("nodes that trickle back do not stretch the hold", async () => {
     clock.resume();
     await site.pass(1_800);
   }
-  expect(shard.silence.missingIds).toBeUndefined();
+  expect(shard.silence.isHeld).toBe(false);
 });
 
 test("nodes that return more slowly than the hold lasts still get their own ranges", async () => {
@@ -126,6 +127,31 @@ test.each([1, 2, 3])(
   },
 );
 
+test("after a hold, the nodes that are not back stay silent and get no range", async () => {
+  const placed = await VirtualNodes.with(["a", "b", "c"], { leaseMs: 10_000 });
+  await placed.pass(GRACE_MS);
+  for (const id of ["a", "b", "c"]) await placed.kill(id);
+  await placed.pass(30_000);
+  await placed.create({ leaseMs: 10_000 }, "more");
+  await placed.join("d");
+  await placed.until({ d: 12 }, 1_000);
+  const { nodes } = await placed.run(placed.client.directory.getVerdict({}));
+  expect(nodes.map(({ state }) => state)).toEqual(["silent", "silent", "silent", "up"]);
+});
+
+test("a node that dies just after a hold fails over within its lease", async () => {
+  const placed = await VirtualNodes.with(["a", "b", "c"]);
+  await placed.pass(GRACE_MS);
+  const { ownership } = placed.client;
+  const renew = ownership.renew.bind(ownership);
+  const thawed = pass(placed.cluster.clock, LEASE_MS);
+  vi.spyOn(ownership, "renew").mockImplementation((...args) => thawed.then(() => renew(...args)));
+  await placed.pass(LEASE_MS + 300);
+  expect(heldMs(placed)).toBeGreaterThan(0);
+  await placed.kill("c");
+  await placed.until({ a: 6, b: 6 }, LEASE_MS + 300);
+});
+
 test("the held time counts toward the reassignment delay", async () => {
   const placed = await VirtualNodes.with(["a"], { reassignAfterMs: 20_000 });
   await placed.kill("a");
@@ -134,17 +160,19 @@ test("the held time counts toward the reassignment delay", async () => {
   await placed.until({ b: 12 }, LEASE_MS);
 });
 
-test.each(["node remove a --yes", "keyspace update kv --lease 5s"])(
-  "`%s` ends the hold",
-  async (line) => {
-    const placed = await deadFleet();
-    await placed.cli(line);
-    await placed.pass(100);
-    const before = heldMs(placed);
-    await placed.pass(20_000);
-    expect([before > 15_000, heldMs(placed)]).toEqual([true, before]);
-  },
-);
+test.each([
+  "node remove a --yes",
+  "node drain a",
+  "release --node a --all --yes",
+  "keyspace update kv --placement manual",
+])("`%s` ends the hold", async (line) => {
+  const placed = await deadFleet();
+  await placed.cli(line);
+  await placed.pass(100);
+  const before = heldMs(placed);
+  await placed.pass(20_000);
+  expect([before > 15_000, heldMs(placed)]).toEqual([true, before]);
+});
 
 test("a dead owner fails over within its lease while a node without ranges renews", async () => {
   const placed = await VirtualNodes.with(["a"], { partitions: 12 });
