@@ -92,6 +92,25 @@ test("a repeat's response flows past the compressing middleware of the first run
   expect((await sent).body).toHaveLength(1 << 20);
 });
 
+test("middleware that throws at the end of a relayed response breaks only that one", async () => {
+  const held: (() => void)[] = [];
+  const { b } = await fleet("middleware", (_request, response) => {
+    // Both responses end in one turn, the broken one first.
+    if (held.push(() => response.end("ok")) === 2) for (const end of held) end();
+  });
+  b.server.prependListener("request", ({ url }, response) => {
+    if (url !== "/t/apple") return;
+    response.end = () => {
+      throw new Error("a wrapper of `end` has failed");
+    };
+  });
+  const broken = send(b, "/t/apple").catch((error: unknown) => error);
+  await expect.poll(() => held.length).toBe(1);
+  expect(await send(b, "/t/pear")).toMatchObject({ status: 200, body: "ok" });
+  expect(await broken).toMatchObject({ code: "ECONNRESET" });
+  await expect.poll(() => b.front.stats().open).toBe(0);
+});
+
 test("a small body is sent at once while others fill the replay buffers", async () => {
   const [source, sink] = [new PassThrough().end("hi"), new PassThrough()];
   const budget = { bodyBytesMax: 100, usedBytes: REPLAY_TOTAL_BYTES_MAX + 1 };
