@@ -97,7 +97,7 @@ export class Faults {
 
   /**
    * Every owner is paused or cut off, and the operators rest, since their acts would end the hold.
-   * Its leader may be replaced meanwhile. Then half of the owners return, and the rest when all heals.
+   * Its leader may be lost meanwhile. Then half of the owners return, and the rest when all heals.
    */
   planStall(afterMs: number): void {
     const { channels, clock, servers, trace } = this.#world;

@@ -152,16 +152,17 @@ export class HttpUpstreamRequest extends UpstreamRequest implements ExchangeHand
     return hasRoom;
   }
 
+  /** It runs beside the writes of other responses, so it lets no error out. */
   #passEnd(last: Buffer | undefined, rawTrailers: readonly string[]): void {
-    if (!this.#mayPass()) return;
-    const { response, writers } = this.call.reply;
     try {
+      if (!this.#mayPass()) return;
+      const { response, writers } = this.call.reply;
       if (rawTrailers.length > 0) response.addTrailers(pairsOf(rawTrailers));
       writers.end(last);
+      this.end();
     } catch (error) {
-      return this.#cutUnwritable(error);
+      this.#cutUnwritable(error);
     }
-    this.end();
   }
 
   #cutUnwritable(error: unknown): void {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../kit/there.ts";
-import { HOLD_MS_MAX } from "../../../src/directory/server/peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../src/common/base/time/lease-timing.ts";
 
 /** Node a has the first two of three ranges. */
 async function granted(data: "none" | "local" = "none"): Promise<VirtualNodes> {

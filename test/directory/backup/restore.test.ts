@@ -20,7 +20,7 @@ import {
   whyNotGranted,
 } from "./operator.ts";
 import { backupOf, ONE, restore, servedEpochs, untilServed } from "./support.ts";
-import { HOLD_MS_MAX } from "../../../src/directory/server/peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../src/common/base/time/lease-timing.ts";
 
 test("nothing is granted for the longest permitted lease, and then the nodes serve again", async () => {
   const placed = await VirtualNodes.with(["a", "b"]);

@@ -22,7 +22,7 @@ import {
   STOPPED,
 } from "./operator.ts";
 import { backupOf, CALL, imageIn, ONE, restore, servedEpochs, untilServed } from "./support.ts";
-import { HOLD_MS_MAX } from "../../../src/directory/server/peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../src/common/base/time/lease-timing.ts";
 
 const CHILD = 2 as GroupId;
 

@@ -28,3 +28,6 @@ export const GRACE_MS = 4_000;
 export const SUCCESSION_GRACE_MS = 500;
 /** Long enough for a node to restart, so that it only has to catch up. */
 export const REPAIR_AFTER_MS_DEFAULT = 20_000;
+
+/** The longest that a leader holds log time, because dead nodes must still lose their ranges. */
+export const HOLD_MS_MAX = 60_000;

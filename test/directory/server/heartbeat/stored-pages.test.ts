@@ -10,7 +10,7 @@ import { WAIT } from "../../../kit/virtual/cluster.ts";
 import { pass } from "../../../kit/virtual/time.ts";
 import { there } from "../../../kit/there.ts";
 import { CopyingRig } from "./copying-rig.ts";
-import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../../src/common/base/time/lease-timing.ts";
 
 const AUTO = { placement: "auto" } as const;
 const PAGED = { pageSpans: 1 };

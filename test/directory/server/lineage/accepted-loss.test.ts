@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { RecordedStore } from "../../../library/replication/world.ts";
 import { there } from "../../../kit/there.ts";
 import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
-import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../../src/common/base/time/lease-timing.ts";
 
 const TWO_RANGES = { keyspace: { partitions: 2 } };
 const values = async (site: Site) => new Set(await site.readAll());

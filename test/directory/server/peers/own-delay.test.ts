@@ -1,8 +1,9 @@
 // When a leader holds its log time, and for how long (law 51).
 import { expect, test } from "vitest";
-import { HeldTime, HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
+import { HeldTime } from "../../../../src/directory/server/peers/pace/held-time.ts";
 import { OwnDelay } from "../../../../src/directory/server/peers/pace/own-delay.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
+import { HOLD_MS_MAX } from "../../../../src/common/base/time/lease-timing.ts";
 
 const TICK_MS = 50;
 

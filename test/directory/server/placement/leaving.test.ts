@@ -16,7 +16,7 @@ import { backupOf, restore } from "../../backup/support.ts";
 import type { VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 import { there } from "../../../kit/there.ts";
-import { HOLD_MS_MAX } from "../../../../src/directory/server/peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../../src/common/base/time/lease-timing.ts";
 
 const ONE_SERVER = { count: 1 };
 

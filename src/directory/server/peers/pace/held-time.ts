@@ -4,9 +4,8 @@
  */
 
 import type { GroupId } from "../../../../common/base/brands.ts";
+import { HOLD_MS_MAX } from "../../../../common/base/time/lease-timing.ts";
 
-/** Either cause may last for ever, and dead nodes must still lose their ranges. */
-export const HOLD_MS_MAX = 60_000;
 /** It takes so many times as long to earn a hold back, which bounds the share of held time. */
 const EARNING_FACTOR = 4;
 

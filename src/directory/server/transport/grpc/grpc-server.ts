@@ -49,7 +49,7 @@ import {
   watchHandler,
 } from "./streams/watch-handler.ts";
 import { watchManyHandler } from "./streams/watch-many-handler.ts";
-import { HOLD_MS_MAX } from "../../peers/pace/held-time.ts";
+import { HOLD_MS_MAX } from "../../../../common/base/time/lease-timing.ts";
 
 export interface GrpcServerOptions extends BugReports {
   readonly services: ApiServices;

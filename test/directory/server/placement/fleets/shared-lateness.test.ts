@@ -2,10 +2,10 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../../../src/common/base/brands.ts";
 import { createServerCore } from "../../../../../src/directory/server/process/server-core.ts";
-import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/held-time.ts";
 import { SHARD } from "../../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 import { Site } from "../../../../sim/gray/overload/site.ts";
+import { HOLD_MS_MAX } from "../../../../../src/common/base/time/lease-timing.ts";
 
 const LONG = { timeout: 120_000 };
 

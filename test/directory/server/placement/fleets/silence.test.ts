@@ -1,12 +1,11 @@
 // The leader holds log time while every node of a shard is silent (law 59), on virtual time.
 import { expect, test, vi } from "vitest";
 import { AWAITED_MS } from "../../../../../src/directory/server/groups/silence.ts";
-import { HOLD_MS_MAX } from "../../../../../src/directory/server/peers/pace/held-time.ts";
 import { WAIT, SHARD } from "../../../../kit/virtual/cluster.ts";
 import { LEASE_MS, VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 import { there } from "../../../../kit/there.ts";
 import { Site } from "../../../../sim/gray/overload/site.ts";
-import { GRACE_MS } from "../../../../../src/common/base/time/lease-timing.ts";
+import { HOLD_MS_MAX, GRACE_MS } from "../../../../../src/common/base/time/lease-timing.ts";
 import { freshId } from "../../../../kit/virtual/calls.ts";
 import { pass } from "../../../../kit/virtual/time.ts";
 
