@@ -26,11 +26,11 @@ const heldMs = ({ cluster }: VirtualNodes): number =>
 const ownedCount = async (placed: VirtualNodes): Promise<number> =>
   (await placed.ranges()).filter(({ descriptor }) => descriptor.owner).length;
 
-/** Its only node has been dead for several leases. */
-async function deadFleet(): Promise<VirtualNodes> {
-  const placed = await VirtualNodes.with(["a"]);
+/** Its nodes have been dead for several leases. */
+async function deadFleet(ids = ["a"]): Promise<VirtualNodes> {
+  const placed = await VirtualNodes.with(ids);
   await placed.pass(GRACE_MS);
-  await placed.kill("a");
+  for (const id of ids) await placed.kill(id);
   await placed.pass(20_000);
   expect(await ownedCount(placed)).toBe(12);
   return placed;
@@ -165,7 +165,7 @@ test.each([
   "release --node a --all --yes",
   "keyspace update kv --placement manual",
 ])("`%s` ends the hold", async (line) => {
-  const placed = await deadFleet();
+  const placed = await deadFleet(["a", "b"]);
   await placed.cli(line);
   await placed.pass(100);
   const before = heldMs(placed);
