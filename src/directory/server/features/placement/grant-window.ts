@@ -1,7 +1,7 @@
 /**
  * The window through which the grants of a large outage or a new map leave (law 59). The planner
  * decides who gets a range, and this decides when. A node that is granted anything costs a watch
- * frame, a sync and two calls, however many ranges it gets, so the window counts nodes. A node
+ * frame, a sync and some calls, however many ranges it gets, so the window counts nodes. A node
  * leaves it by accepting its batch. Nothing here is replicated, and each command is a plain grant.
  */
 
