@@ -236,24 +236,24 @@ function shardHolders(
 
 function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica): ShardGroup {
   const { group } = loaded;
-  const machine = new StampingMachine(
-    group,
-    shared.rootMachine,
-    shared.wallNowMs ?? (() => shared.clock.nowMs()),
-  );
+  const wallNowMs = shared.wallNowMs ?? (() => shared.clock.nowMs());
+  const machine = new StampingMachine(group, shared.rootMachine, wallNowMs);
   const history = new EventHistory({ start: machine.revision, ...(shared.history ?? HISTORY) });
-  const news = new Beats(shared.clock, shared.timers);
-  const progress = new Beats(shared.clock, shared.timers);
+  const { clock, timers } = shared;
+  const [news, progress] = [new Beats(clock, timers), new Beats(clock, timers)];
+  const wake = (): void => {
+    news.tell();
+    progress.tell();
+  };
   const addresses = new AddressLog((nodeId) => machine.state.sessions.has(nodeId));
   const noteAddresses = (nodeId: string): void => {
     const session = defined(machine.state.sessions.get(nodeId), "addresses are a session's");
     const owner = { nodeId, incarnation: session.incarnation };
     addresses.put({ owner, addresses: session.addresses, revision: machine.revision });
   };
-  const summons = new SummonsLog(machine.revision);
+  const [summons, silence] = [new SummonsLog(machine.revision), new Silence()];
   let isInbound = false;
   const counts = new OwnershipCounts(machine.revision);
-  const silence = new Silence();
   const access: ShardGroup["access"] = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
     packer: shardPacker(),
@@ -283,8 +283,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       else history.reset(machine.revision);
       for (const nodeId of machine.state.sessions.keys()) noteAddresses(nodeId);
       summons.noteAll(machine.revision);
-      news.tell();
-      progress.tell();
+      wake();
     },
   });
   return {
@@ -300,10 +299,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     onNews: (run) => news.listen(run),
     horizon: () => news.horizon(history.revision),
     onProgress: (run) => progress.listen(run),
-    wake: () => {
-      news.tell();
-      progress.tell();
-    },
+    wake,
   };
 }
 

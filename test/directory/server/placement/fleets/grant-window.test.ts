@@ -157,7 +157,7 @@ test("a node that falls sick gets none of the grants that waited for it (law 39)
   await place();
   await placed.pass(300);
   const sick = { state: "sick", room: 0, isServing: false, reportAgeMs: 0 };
-  const { fitness } = Readiness.prototype;
+  const fitness = Reflect.get(Readiness.prototype, "fitness");
   const spy = vi.spyOn(Readiness.prototype, "fitness").mockImplementation(function (...args) {
     return args[2] === "n99" ? sick : fitness.apply(this, args);
   });

@@ -7,9 +7,6 @@ import { VirtualNodes } from "../../../../kit/virtual/nodes.ts";
 import { pass } from "../../../../kit/virtual/time.ts";
 import { there } from "../../../../kit/there.ts";
 
-const LONG = { timeout: 120_000 };
-const NEVER = new Promise<never>(() => {});
-
 async function fleetOf(count: number, capacityOf = (_at: number) => 1) {
   const placed = new VirtualNodes();
   for (let at = 0; at < count; at++) await placed.join(`n${at}`, { capacity: capacityOf(at) });

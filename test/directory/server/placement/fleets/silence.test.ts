@@ -39,7 +39,10 @@ async function deadFleet(ids = ["a"]): Promise<VirtualNodes> {
 test("a stalled fleet is served again at once, without a grant, and is named meanwhile", async () => {
   const { newGrants, shard, site } = await stalledSite(40_000);
   const problems = await site.problems();
-  expect(problems.map(({ kind }) => kind)).toEqual(["noRenewals", ...Array(6).fill("nodeSilent")]);
+  expect(problems.map(({ kind }) => kind)).toEqual([
+    "noRenewals",
+    ...site.nodes.map(() => "nodeSilent"),
+  ]);
   expect(problems[0]).toMatchObject({ severity: "critical", subject: "1" });
   for (const { clock } of site.nodes) clock.resume();
   await site.pass(300);
@@ -210,7 +213,7 @@ test("a shard is held by itself", async () => {
     state.rangesById.size,
     state.sessions.size,
   ]);
-  expect(sessions.toSorted()).toEqual([
+  expect(sessions.toSorted(([a], [b]) => a - b)).toEqual([
     [0, 0],
     [12, 1],
   ]);
