@@ -58,6 +58,8 @@ async function measure(bench: Bench, name: string, nodes: number): Promise<Findi
   try {
     await load.acquire();
     if (await hasEnded()) throw new Error("granting took longer than a lease");
+    // An operator's act keeps the leader from holding the leases of silent nodes (law 59).
+    await bench.ours.client.keyspaces.updateKeyspace({ keyspace, placement: "manual" });
     const quiet = await lookUpDuring(channel, keyspace, delay(leaseDurationMs - renewIntervalMs));
     // Log time may be slower than this clock.
     const ended = delay(renewIntervalMs).then(() =>
