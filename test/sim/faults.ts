@@ -19,6 +19,9 @@ import type { SimWorld } from "./world.ts";
 
 /** Longer than a session lasts without renewals. */
 const LONG_FAULT_MS = 12_000;
+/** Longer than an owner without leases takes to miss a renewal. */
+const STALL_MS = 6_500;
+const BEFORE_STALL_MS = 2_200;
 const LOOK_FOR_SESSION_MS = 500;
 const CRASH_LOOP_LIVES = 5;
 /** That a server is away for so long that its peers' logs begin behind what it has. */
@@ -40,6 +43,7 @@ export class Faults {
   /** Draws when which fault comes, and nothing that depends on how the run goes. */
   readonly #schedule: Prng;
   #drawn = 0;
+  #restsUntilMs = 0;
   /** Everything has healed: nothing is broken any more, and nothing that waits is mended. */
   #isOver = false;
   /** Never started again. */
@@ -62,7 +66,7 @@ export class Faults {
       const fault = this.#schedule.pick(faults);
       const name = `${++this.#drawn}:${fault}`;
       this.#world.prng = Prng.fromSeed(this.#schedule.nextInteger(0, 2 ** 30));
-      if (!this.#troubles.admit(name)) return;
+      if (clock.nowMs() < this.#restsUntilMs || !this.#troubles.admit(name)) return;
       trace.say(`fault: ${name}`);
       this.#inject(fault);
     });
@@ -96,30 +100,35 @@ export class Faults {
   }
 
   /**
-   * Every owner is paused or cut off, and the operators rest, since their acts would end the hold.
-   * Its leader may be lost meanwhile. Then half of the owners return, and the rest when all heals.
+   * Every owner is paused or cut off. Operators and other faults rest, and begin to do so a renewal
+   * earlier, since they would end the hold. Its leader may be lost meanwhile. Then half of the
+   * owners return, and the rest when all heals.
    */
   planStall(afterMs: number): void {
-    const { channels, clock, servers, trace } = this.#world;
+    const { clock } = this.#world;
     if (this.#shape.fleetStall !== true) return;
     clock.after(afterMs, () => {
-      if (this.#isOver) return;
-      const { clients, prng, processes } = this.#world;
-      const stallMs = Math.max(...this.#shape.leaseDurationsMs) + 3_000 * prng.nextFraction();
-      trace.say("fault: the fleet stalls");
-      for (const client of clients) this.#pause(client.clock, stallMs);
-      for (const [at, owner] of processes.entries()) {
-        const isCut = prng.chance(0.5);
-        if (!isCut) owner.clock.pause();
-        for (const { address } of isCut ? servers.all : []) channels.cut(owner, address, "silent");
-        clock.after(stallMs, () => {
-          if (this.#isOver || at % 2 === 1) return;
-          if (!isCut) owner.clock.resume();
-          for (const { address } of servers.all) channels.heal(owner, address);
-        });
-      }
-      clock.after(stallMs * (0.6 + 0.4 * prng.nextFraction()), () => this.#disturbHold());
+      const { clients, steward } = this.#world;
+      this.#restsUntilMs = clock.nowMs() + BEFORE_STALL_MS + STALL_MS;
+      for (const one of [...clients, steward]) this.#pause(one.clock, BEFORE_STALL_MS + STALL_MS);
+      clock.after(BEFORE_STALL_MS, () => this.#stallOwners());
     });
+  }
+
+  #stallOwners(): void {
+    const { channels, clock, prng, processes, servers, trace } = this.#world;
+    trace.say("fault: the fleet stalls");
+    for (const [at, owner] of processes.entries()) {
+      const isCut = prng.chance(0.5);
+      if (!isCut) owner.clock.pause();
+      for (const { address } of isCut ? servers.all : []) channels.cut(owner, address, "silent");
+      clock.after(STALL_MS, () => {
+        if (this.#isOver || at % 2 === 1) return;
+        if (!isCut) owner.clock.resume();
+        for (const { address } of servers.all) channels.heal(owner, address);
+      });
+    }
+    clock.after(STALL_MS - 1_000 * prng.nextFraction(), () => this.#disturbHold());
   }
 
   #disturbHold(): void {
