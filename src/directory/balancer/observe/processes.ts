@@ -36,7 +36,7 @@ export interface Moment {
   readonly stamp?: number;
   /** The leader holds log time for silent nodes (law 59). */
   readonly isHeld?: boolean;
-  /** The nodes of the last such hold that are not back. */
+  /** The nodes that were last silent together, and are not back. */
   readonly missingIds?: ReadonlySet<string> | undefined;
 }
 

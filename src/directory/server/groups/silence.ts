@@ -63,11 +63,11 @@ export interface Led {
   readonly stamp: number;
 }
 
-/** The nodes of the last hold that have not renewed since, and still have their sessions. */
+/** The nodes that were last silent together, have not renewed since, and still have sessions. */
 interface Missing {
   readonly ids: Set<string>;
   readonly term: number;
-  /** The shard's order when the hold began, and when the nodes were last counted. */
+  /** The shard's order when that silence was found, and when the nodes were last counted. */
   readonly order: number;
   seenOrder: number;
   firstBackAtMs: number | undefined;
@@ -111,15 +111,19 @@ export class Silence {
   tick(led: Led | undefined): boolean {
     if (this.#missing && (led?.term !== this.#missing.term || !areMissing(this.#missing, led)))
       this.#missing = undefined;
-    if (led === undefined || led.term !== this.#renewedInTerm) this.end();
-    else if (!this.#isHeld) this.#look(led);
+    if (led?.term !== this.#renewedInTerm) this.end();
+    if (led === undefined) return false;
+    if (!this.#isHeld) this.#look(led);
     // The nodes that are back have renewed, so another hold may follow.
     else if (this.#missing === undefined) this.#isHeld = false;
     else this.#isHeld = led.nowMs - (this.#missing.firstBackAtMs ?? led.nowMs) < AWAITED_MS;
     return this.#isHeld;
   }
 
+  /** A leader that may not hold time still notes who is missing, so that they are awaited. */
   #look({ logTimeMs, root, stamp, state, term }: Led): void {
+    const mayHold = this.#renewedInTerm !== undefined;
+    if (!mayHold && this.#missing !== undefined) return;
     if (this.#calm?.stamp === stamp && logTimeMs < this.#calm.untilMs) return;
     for (const session of state.sessions.values()) {
       const untilMs = missedAtMs(state, session);
@@ -130,10 +134,12 @@ export class Silence {
     const isReplaced = ({ incarnation, nodeId }: Session): boolean =>
       (root.nodes.get(nodeId)?.incarnation ?? 0) > incarnation;
     const hasLeases = sessions.some(({ held }) => held.toValues().some(({ size }) => size > 0));
-    if (!hasLeases || state.sessions.toValues().some(isReplaced)) return this.end();
+    // Only a grant can end that, and it changes the stamp.
+    if (!hasLeases) return void (this.#calm = { untilMs: Infinity, stamp });
     const [ids, order] = [new Set(sessions.map(({ nodeId }) => nodeId)), state.leaseOrder];
     this.#missing = { ids, term, order, seenOrder: order, firstBackAtMs: undefined };
-    this.#isHeld = true;
+    if (mayHold && !state.sessions.toValues().some(isReplaced)) this.#isHeld = true;
+    else this.end();
   }
 
   #isAct({ actor, command }: ShardRequest): boolean {

@@ -188,6 +188,9 @@ export const READINESS_TUNING = {
   newNodeMs: 1_000,
   /** A node with nothing to report may be silent for so long, unless it is summoned. */
   restMs: 60_000,
+  /** In a larger fleet, each node's rest is shorter by its own part of this time. */
+  restSpreadMs: 15_000,
+  unspreadSessionsMax: 100,
 } as const;
 
 /** After so long without a report, the leader stops waiting for a node's answers. */

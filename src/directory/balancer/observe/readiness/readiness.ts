@@ -30,6 +30,8 @@ import {
   type Report,
   type ServiceFault,
 } from "./fitness.ts";
+import { crc32c } from "../../../../common/base/crc32c.ts";
+import { utf8ToBytes } from "../../../../common/base/bytes.ts";
 
 const ALL_READY: UnreadyList = { ranges: [], isCutShort: false };
 const NO_RANGES = { ready: 0, preparing: 0, unready: 0 };
@@ -133,12 +135,16 @@ export class Readiness {
   }
 
   /** Returns how long the node may go without a report; undefined: more reports are needed. */
-  grantRest({ nowMs }: Source, nodeId: string): number | undefined {
+  grantRest({ nowMs, shard }: Source, nodeId: string): number | undefined {
     const process = this.processes.get(nodeId);
     if (process === undefined || nowMs < this.#alertUntilMs) return undefined;
     for (const condition of process.conditions.values()) if (!condition.isSettled) return undefined;
-    process.restsUntilMs = nowMs + TUNING.restMs;
-    return TUNING.restMs;
+    // Nodes that were granted their ranges together would otherwise report together for ever.
+    const isLarge = shard.sessions.size > TUNING.unspreadSessionsMax;
+    const spread = isLarge ? (crc32c(utf8ToBytes(nodeId)) / 2 ** 32) * TUNING.restSpreadMs : 0;
+    const restMs = TUNING.restMs - Math.floor(spread);
+    process.restsUntilMs = nowMs + restMs;
+    return restMs;
   }
 
   /** Ends the node's rest, if it has one. Its silence counts from now. */

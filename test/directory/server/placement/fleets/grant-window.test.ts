@@ -65,6 +65,16 @@ test.each([
   expect(ownerIds()).toHaveLength(Math.min(given.count, 2 * given.reached));
 });
 
+test("nodes that got their ranges together do not go on reporting together", async () => {
+  const { place, placed, served } = await fleetOf(120);
+  await place();
+  await placed.cluster.until(() => served() === 2_400);
+  await placed.pass(30_000);
+  const reports = vi.spyOn(placed.client.ownership, "reportReadiness");
+  await placed.pass(23_000);
+  expect(Math.abs(reports.mock.calls.length - 60)).toBeLessThan(20);
+});
+
 test("nodes that are all slow to accept do not keep the window small", async () => {
   const { delayAccepts, place, placed, served } = await fleetOf(240);
   delayAccepts(() => 1_000);

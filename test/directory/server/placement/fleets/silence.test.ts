@@ -91,6 +91,15 @@ test("a hold ends after a minute, and the fleet then gets its ranges by grants",
   expect(site.moves).toEqual([]);
 });
 
+test("a new leader holds no time, and still knows who is missing", async () => {
+  const placed = await VirtualNodes.with(["a", "b"], { leaseMs: 10_000 });
+  for (const id of ["a", "b"]) await placed.kill(id);
+  placed.cluster.crash(await placed.cluster.leader(SHARD));
+  const { shards } = placed.cluster.core(await placed.cluster.leader(SHARD)).groups;
+  await placed.pass(5_500);
+  expect([shards.get(SHARD)?.silence.missingIds, heldMs(placed)]).toEqual([new Set("ab"), 0]);
+});
+
 test("a new leader does not go on with the hold", async () => {
   const placed = await deadFleet();
   placed.cluster.crash(await placed.cluster.leader(SHARD));
