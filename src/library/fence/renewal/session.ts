@@ -240,7 +240,6 @@ export class GroupSession {
     const { clock, prng, stopped } = this.#with;
     const intervalMs = this.#intervalMs();
     this.#isAskedFor = false;
-    this.#waker.clear();
     const startMs = clock.nowMs();
     const sent = this.#freshRenewal(startMs);
     if (sent === undefined) return startMs + intervalMs;
