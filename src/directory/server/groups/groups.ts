@@ -239,8 +239,8 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
   const wallNowMs = shared.wallNowMs ?? (() => shared.clock.nowMs());
   const machine = new StampingMachine(group, shared.rootMachine, wallNowMs);
   const history = new EventHistory({ start: machine.revision, ...(shared.history ?? HISTORY) });
-  const { clock, timers } = shared;
-  const [news, progress] = [new Beats(clock, timers), new Beats(clock, timers)];
+  const news = new Beats(shared.clock, shared.timers);
+  const progress = new Beats(shared.clock, shared.timers);
   const wake = (): void => {
     news.tell();
     progress.tell();
@@ -251,7 +251,8 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     const owner = { nodeId, incarnation: session.incarnation };
     addresses.put({ owner, addresses: session.addresses, revision: machine.revision });
   };
-  const [summons, silence] = [new SummonsLog(machine.revision), new Silence()];
+  const summons = new SummonsLog(machine.revision);
+  const silence = new Silence();
   let isInbound = false;
   const counts = new OwnershipCounts(machine.revision);
   const access: ShardGroup["access"] = startReplica(shared, loaded, machine, {

@@ -136,7 +136,8 @@ export class Silence {
     const hasLeases = sessions.some(({ held }) => held.toValues().some(({ size }) => size > 0));
     // Only a grant can end that, and it changes the stamp.
     if (!hasLeases) return void (this.#calm = { untilMs: Infinity, stamp });
-    const [ids, order] = [new Set(sessions.map(({ nodeId }) => nodeId)), state.leaseOrder];
+    const ids = new Set(sessions.map(({ nodeId }) => nodeId));
+    const order = state.leaseOrder;
     this.#missing = { ids, term, order, seenOrder: order, firstBackAtMs: undefined };
     if (mayHold && !state.sessions.toValues().some(isReplaced)) this.#isHeld = true;
     else this.end();
@@ -172,7 +173,8 @@ function areMissing(missing: Missing, { nowMs, state }: Led): boolean {
 function missedAtMs(state: ShardState, { held, standings }: Session): number {
   let atMs = Infinity;
   for (const [keyspaceId, { size }] of held.entries()) {
-    const [standing, keyspace] = [standings.get(keyspaceId), state.keyspaces.get(keyspaceId)];
+    const standing = standings.get(keyspaceId);
+    const keyspace = state.keyspaces.get(keyspaceId);
     if (size === 0 || standing === undefined || keyspace?.isClosed !== false) continue;
     atMs = Math.min(atMs, setAtMs(standing) + MISSED_INTERVALS * keyspace.terms.renewIntervalMs);
   }

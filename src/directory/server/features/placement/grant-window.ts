@@ -211,7 +211,8 @@ export class GrantWindow implements GrantQueue {
 /** How many ranges the node can be granted now. undefined: it is no longer as it was planned. */
 function roomFor(source: ViewSource, nodeId: string, lane: Lane): number | undefined {
   const { root, shard } = source;
-  const [record, session] = [root.nodes.get(nodeId), shard.sessions.get(nodeId)];
+  const record = root.nodes.get(nodeId);
+  const session = shard.sessions.get(nodeId);
   if (!record || !session || session.incarnation !== lane.incarnation) return undefined;
   if (nodeProfile(root, nodeId) !== lane.profile || healthOf(source, record, session) !== "up")
     return undefined;
@@ -235,7 +236,8 @@ function soundness(source: ViewSource): IsSound {
   const { readiness, root, shard } = source;
   const known = new Map<number, Map<string, boolean>>();
   const judge = (nodeId: string, keyspaceId: number): boolean => {
-    const [record, keyspace] = [root.nodes.get(nodeId), shard.keyspaces.get(keyspaceId)];
+    const record = root.nodes.get(nodeId);
+    const keyspace = shard.keyspaces.get(keyspaceId);
     if (record === undefined || keyspace === undefined) return false;
     const { blame, health, storeError } = nodeView(source, record);
     if (health !== "up" || blame !== undefined || storeError !== undefined) return false;
