@@ -25,6 +25,7 @@ const CHOICES = {
   hashFunction: ["xxh64", "murmur3-cassandra", "crc16-redis", "given"],
   data: ["none", "shared", "local"],
   mode: ["exclusive", "affinity"],
+  state: [true, false],
   placement: ["auto", "manual"],
   balanceBy: ["count", "load"],
 } as const satisfies { [Name in keyof KeyspaceOptions]: readonly KeyspaceOptions[Name][] };
@@ -48,6 +49,7 @@ export async function ensureKeyspace(
     hashFunction,
     dataKind: options.data ?? "local",
     leaseMode: options.mode ?? "exclusive",
+    hasState: options.state || undefined,
     leaseDurationMs: leaseMs,
     renewIntervalMs: renewMsMax(leaseMs),
     ...givenSettings(options),
@@ -112,6 +114,7 @@ function checkFixedTerms(record: KeyspaceRecord, options: KeyspaceOptions): void
     ["hashFunction", record.hashFunction, options.hashFunction],
     ["data", record.dataKind, options.data],
     ["mode", record.leaseMode, options.mode],
+    ["state", record.hasState === true, options.state],
     ["replicas", record.replicas ?? 1, record.replicasUpdated ? undefined : options.replicas],
   ] as const;
   for (const [option, actual, wanted] of settings) {

@@ -34,7 +34,7 @@ import type { Host } from "../host/host.ts";
 /** Even with the longest keys, one lookup stays within the size limits of a call. */
 const KEYS_PER_LOOKUP = 100;
 
-/** An existing keyspace must match the first four, if they are given. */
+/** An existing keyspace must match the first five, if they are given. */
 export interface KeyspaceOptions extends OptionalSettings {
   /** Default: "hash", or "range" with `splitAt`, `tenantSeparator` or `tenantFields`. */
   readonly kind?: KeyspaceKind | undefined;
@@ -44,6 +44,11 @@ export interface KeyspaceOptions extends OptionalSettings {
   readonly data?: DataKind | undefined;
   /** With "affinity", owners keep serving while the cluster is down. Default: "exclusive". */
   readonly mode?: LeaseMode | undefined;
+  /**
+   * Gives each key durable rows and an alarm, as `context.state`. It needs local data and a hash
+   * function other than "given". Default: false.
+   */
+  readonly state?: boolean | undefined;
   /** Default: "auto". */
   readonly placement?: PlacementSettings["placement"];
   /** Equal ranges of a hash keyspace, 1 to 10,000. Default: 64. */
@@ -77,6 +82,7 @@ export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & 
     hashFunction: true,
     data: true,
     mode: true,
+    state: true,
     partitions: true,
     splitAt: true,
     leaseMs: true,
@@ -86,7 +92,14 @@ export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & 
 );
 
 /** A difference in one of these is an error, or concerns the ranges. */
-type CheckedElsewhere = "kind" | "hashFunction" | "data" | "mode" | "partitions" | "splitAt";
+type CheckedElsewhere =
+  | "kind"
+  | "hashFunction"
+  | "data"
+  | "mode"
+  | "state"
+  | "partitions"
+  | "splitAt";
 
 type TermValue = string | number | Readonly<Record<string, string>>;
 

@@ -38,6 +38,8 @@ export interface SeatOptions extends WaitOptions {
   readonly exclusiveAddress?: boolean | undefined;
   /** Set by `cadastre.join`, from its option `key`. */
   readonly keyRules?: readonly string[] | undefined;
+  /** Set by `cadastre.join` for a store that can serve keyspaces with state. Default: false. */
+  readonly keepsState?: boolean | undefined;
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The node's capacity, in units of the operator's choice; 0: not stated. */
@@ -129,6 +131,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   addresses: true,
   exclusiveAddress: true,
   keyRules: true,
+  keepsState: true,
   zone: true,
   labels: true,
   capacity: true,

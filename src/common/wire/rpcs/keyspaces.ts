@@ -5,6 +5,7 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import { DURABILITY_VERSION } from "../../base/cluster-version.ts";
 import {
   chosenSettings,
   givenSettings,
@@ -35,7 +36,7 @@ import {
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
-import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, type Need, type Rpc, unary } from "../rpc.ts";
 import { header } from "./common.ts";
 import { splitKeys } from "./imports.ts";
 import {
@@ -81,6 +82,10 @@ export interface KeyspaceRecord extends OptionalSettings {
   readonly replicasUpdated?: boolean | undefined;
   /** `minInSync` is raised to this once no copy is missing. */
   readonly pendingMinInSync?: number | undefined;
+  /** Each key has rows and an alarm: `context.state`. Fixed at creation. Absent: false. */
+  readonly hasState?: boolean | undefined;
+  /** With `hasState`: an import has begun and not finished, so no request or alarm runs. */
+  readonly isImporting?: boolean | undefined;
   /** In-sync copies that the ranges lack together. Absent: none. */
   readonly missingCopies?: number | undefined;
   /** Only if shard splits have divided it: in key order. `group` is then that of the first. */
@@ -157,13 +162,19 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   uncounted: flag,
   replicasUpdated: flag,
   pendingMinInSync: optional(uint32()),
+  hasState: flag,
+  isImporting: flag,
 });
+
+const KEY_STATE: Need = [DURABILITY_VERSION, "a keyspace with state"];
 
 export interface CreateKeyspaceRequest extends OptionalSettings {
   /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
   readonly splitKeys?: readonly Bytes[] | undefined;
   /** The metadata shard that will hold it. Default: the cluster chooses. */
   readonly shard?: GroupId | undefined;
+  /** Each key has rows and an alarm. It needs local data, and keys that are hashed. */
+  readonly hasState?: boolean | undefined;
   readonly requestId: RequestId;
   readonly name: string;
   readonly kind: KeyspaceKind;
@@ -194,7 +205,8 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     scope: (request) => ({ keyspaces: [request.name] }),
     retry: "requestId",
     group: "root",
-    needs: (request) => versionNeeded(chosenSettings(withDefaultMinimum(request))),
+    needs: (request) =>
+      request.hasState ? KEY_STATE : versionNeeded(chosenSettings(withDefaultMinimum(request))),
     onSplit: "unaffected",
     request: refined(
       message({
@@ -204,6 +216,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         ...changeableSettings,
         splitKeys: optional(splitKeys),
         shard: optional(uint32()),
+        hasState: flag,
       }),
       (request) => {
         if ((request.kind === "hash") !== (request.hashFunction !== undefined)) {
@@ -225,7 +238,9 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         }
         const leaseDurationMs = request.leaseDurationMs || LEASE_MS_DEFAULT;
         return (
-          tenantsFlaw(request, request.kind) ?? withLeaseTerms({ ...request, leaseDurationMs })
+          stateFlaw(request) ??
+          tenantsFlaw(request, request.kind) ??
+          withLeaseTerms({ ...request, leaseDurationMs })
         );
       },
     ),
@@ -243,6 +258,8 @@ export interface UpdateKeyspaceRequest extends OptionalSettings {
   readonly renewIntervalMs: number;
   /** Copies of each range, the owner's included. Default: unchanged. */
   readonly replicas?: number | undefined;
+  /** Begins or ends an import into a keyspace with state. Default: unchanged. */
+  readonly isImporting?: boolean | undefined;
 }
 
 export type UpdateKeyspaceAnswer = CreateKeyspaceAnswer;
@@ -251,6 +268,7 @@ const updateFields: Fields<UpdateKeyspaceRequest> = {
   requestId,
   keyspace: name,
   ...changeableSettings,
+  isImporting: present(bool),
 };
 
 /** Changes the lease terms, the placement or the copy settings; see the proto. */
@@ -264,14 +282,15 @@ export const updateKeyspace: Rpc<
   scope: inKeyspace,
   retry: "requestId",
   group: "root",
-  needs: versionNeeded,
+  needs: (request) => (request.isImporting === undefined ? versionNeeded(request) : KEY_STATE),
   onSplit: "byHandler",
   request: refined(message(updateFields), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;
     if (placement === undefined && (request.reassignAfterMs ?? request.requiredLabels)) {
       return new Flaw("must be given with reassign_after_ms or required_labels", "placement");
     }
-    const hasOther = Object.keys(givenSettings(request)).length > 0;
+    const hasOther =
+      Object.keys(givenSettings(request)).length > 0 || request.isImporting !== undefined;
     const keepsTerms = hasOther && leaseDurationMs === 0 && renewIntervalMs === 0;
     return tenantsFlaw(request) ?? (keepsTerms ? request : withLeaseTerms(request));
   }),
@@ -280,6 +299,17 @@ export const updateKeyspace: Rpc<
     return { ...input, leaseDurationMs, renewIntervalMs };
   },
 });
+
+/** A key's entries begin with its position, so only a boundary that is a position spares them. */
+function stateFlaw(request: CreateKeyspaceRequest): Flaw | undefined {
+  if (request.hasState !== true) return undefined;
+  if (request.kind !== "hash") return new Flaw("needs a hash keyspace; make it one", "has_state");
+  if (request.hashFunction === "given") {
+    return new Flaw('needs a hash function other than "given"; use xxh64', "has_state");
+  }
+  if (request.dataKind === "local") return undefined;
+  return new Flaw(`needs local data, not "${request.dataKind}"; change that`, "has_state");
+}
 
 /** An update's request does not say the keyspace's kind, so its handler checks again. */
 export function tenantsFlaw(

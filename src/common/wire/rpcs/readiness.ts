@@ -8,6 +8,7 @@ import { type Rpc, unary } from "../rpc.ts";
 
 export type {
   FailedFlush,
+  FailingAlarms,
   IncomingAsk,
   KeyspaceReadiness,
   RangeWait,

@@ -158,6 +158,7 @@ const RELEASED_SETTINGS: ReadonlySet<SettingName> = new Set([
 ] as const);
 
 function hasLaterSetting(fields: KeyspaceFields): boolean {
+  if ((fields.hasState ?? fields.isImporting) !== undefined) return true;
   return SETTING_NAMES.some((name) => fields[name] !== undefined && !RELEASED_SETTINGS.has(name));
 }
 

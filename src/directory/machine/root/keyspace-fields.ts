@@ -36,6 +36,8 @@ export const keyspaceFieldsCodec: Codec<KeyspaceFields> = tagged<KeyspaceFields>
   updatedRevision: [106, brandedUint<Revision>()],
   replicasRevision: [107, brandedUint<Revision>()],
   pendingMinInSync: [172, uint],
+  hasState: [173, bool],
+  isImporting: [174, bool],
 });
 
 function codecOf(values: SettingValues): Codec<unknown> {

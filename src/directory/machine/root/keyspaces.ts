@@ -265,6 +265,7 @@ function updateKeyspace(
   const updatedRevision = state.revision;
   const pending = known.pendingMinInSync === undefined ? undefined : stillPending(known, change);
   let keyspace: KeyspaceRecord = { ...known, ...pending, ...others };
+  if (change.isImporting === false) keyspace = { ...keyspace, isImporting: undefined };
   if (keyspace.minInSync !== known.minInSync) keyspace = { ...keyspace, updatedRevision };
   if (replicas !== undefined && replicas !== replicaCount(state, keyspaceId)) {
     const stored = replicas === 1 ? undefined : replicas;

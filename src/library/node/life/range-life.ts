@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
-import type { WatchFrame } from "../../../common/wire/api.ts";
+import type { FailingAlarms, WatchFrame } from "../../../common/wire/api.ts";
 import { onAbort, sleep } from "../../client/wait.ts";
 import { type GroupContext, nextTurn } from "../../fence/group/group-context.ts";
 import type { RangeUsers } from "../../fence/group/range-users.ts";
@@ -53,6 +53,8 @@ export class RangeLife implements RangeUsers {
   readonly faults: ServiceFaults;
   readonly turns: RestartTurns;
   readonly failedFlushes: FailedFlushes;
+  /** One item for each keyspace with failing alarms. Call `reportNow` when the result changes. */
+  failingAlarms: () => readonly FailingAlarms[] = () => [];
   readonly #parts: Parts;
   readonly #incoming: Incoming;
   readonly #lapses: Lapses;
@@ -134,6 +136,7 @@ export class RangeLife implements RangeUsers {
     const reports = new ReadinessReports(context, keeper, {
       ...sources,
       failedFlushes,
+      failingAlarms: () => this.failingAlarms(),
       incoming: this.#incoming,
     });
     reports.isLeaving = stopTime.hasBegun;

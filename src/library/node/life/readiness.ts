@@ -12,7 +12,11 @@ import type { GroupContext } from "../../fence/group/group-context.ts";
 import type { Summons } from "../../fence/group/summons.ts";
 import type { LeaseKeeper } from "../../fence/leases/lease.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
-import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../common/wire/api.ts";
+import type {
+  FailingAlarms,
+  ReportReadinessAnswer,
+  ReportReadinessRequest,
+} from "../../../common/wire/api.ts";
 import type { FailedFlushes } from "../ranges/failed-flushes.ts";
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
@@ -46,6 +50,7 @@ const NO_RANGES: Census = { keyspaces: [], unready: [] };
 interface Sources extends CensusSources {
   readonly faults: ServiceFaults;
   readonly failedFlushes: FailedFlushes;
+  readonly failingAlarms: () => readonly FailingAlarms[];
   readonly incoming: Incoming;
   readonly turns: RestartTurns;
   readonly stopTime: StopTime;
@@ -62,6 +67,7 @@ export class ReadinessReports {
   readonly #lapses: Lapses;
   readonly #faults: ServiceFaults;
   readonly #failedFlushes: FailedFlushes;
+  readonly #failingAlarms: Sources["failingAlarms"];
   readonly #incoming: Incoming;
   readonly #turns: RestartTurns;
   readonly #stopTime: StopTime;
@@ -87,6 +93,7 @@ export class ReadinessReports {
     const { faults, lapses, ranges, summons, turns } = sources;
     this.#turns = turns;
     this.#failedFlushes = sources.failedFlushes;
+    this.#failingAlarms = sources.failingAlarms;
     this.#incoming = sources.incoming;
     this.#stopTime = sources.stopTime;
     this.#summons = summons;
@@ -201,6 +208,9 @@ export class ReadinessReports {
     const failedFlushes = failed.length > 0 ? failed : undefined;
     // A range that is kept leaves the report after a time, without any event.
     const mayRest = (this.#mayRest(state) && failed.every((one) => one.isGivenUp)) || undefined;
+    const alarms = this.#failingAlarms()
+      .slice(0, LIST_MAX)
+      .map((one) => ({ ...one, delayMs: Math.round(one.delayMs), why: shortened(one.why) }));
     const early = this.#incoming.report(group);
     const report = {
       owner,
@@ -208,6 +218,7 @@ export class ReadinessReports {
       sequence: ++this.#sequence,
       mayRest,
       failedFlushes,
+      failingAlarms: alarms.length > 0 ? alarms : undefined,
       ...state,
       ...early,
     };

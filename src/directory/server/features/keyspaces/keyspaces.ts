@@ -88,7 +88,8 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     const message = "the cluster is being initialised; try again";
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
-  const fields = { ...toStored(chosenSettings(withDefaultMinimum(request))), splitKeys };
+  const hasState = request.hasState || undefined;
+  const fields = { ...toStored(chosenSettings(withDefaultMinimum(request))), splitKeys, hasState };
   // With two replicas, a minimum of 1 that was stated must differ from one that 0.6.0 assumed.
   if (request.replicas === 2) fields.minInSync = request.minInSync;
   const unfit = await refuseNewMinimum(groups, withDefaultMinimum(request), context);
@@ -131,6 +132,11 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
     const message = `replicas need local data and exclusive leases; keep ${name} at one copy`;
     return failed(refusal("INVALID", message, { field: "replicas" }));
   }
+  const { isImporting } = request;
+  if (isImporting !== undefined && groups.rootState.keyspaces.get(keyspaceId)?.hasState !== true) {
+    const message = `keyspace ${name} has no state, so its imports are not marked; leave that out`;
+    return failed(refusal("INVALID", message, { field: "is_importing" }));
+  }
   const flaw = tenantsFlaw(request, kind);
   if (flaw !== undefined) return failed(invalidField(flaw));
   const defersMinimum = (groups.rootState.version >= DURABILITY_VERSION && !!replicas) || undefined;
@@ -140,7 +146,7 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   const policy = given.placement && policyOf(given);
   // Either way to find a key's tenant replaces the other.
   const tenants = hasTenants(given) ? { tenantSeparator: "", tenantFields: 0 } : undefined;
-  const fields = { ...tenants, ...given, ...policy };
+  const fields = { ...tenants, ...given, ...policy, isImporting };
   const terms = { leaseDurationMs, renewIntervalMs };
   const command = { kind: "updateKeyspace", keyspaceId, ...terms, fields, defersMinimum } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
@@ -293,6 +299,8 @@ function toKeyspaceRecord(
     deleting: keyspace.isDeleting,
     replicasUpdated: keyspace.replicasRevision !== undefined || undefined,
     pendingMinInSync: keyspace.pendingMinInSync,
+    hasState: keyspace.hasState,
+    isImporting: keyspace.isImporting,
     missingCopies: sum((part) => part.missingCount) || undefined,
     keyspaceId,
     state,
