@@ -24,7 +24,10 @@ export {
   Rejection,
   type RequestContext,
   type RunOptions,
+  type StateContext,
 } from "./library/request/context.ts";
+export type { KeyState, ListOptions, RowPage } from "./library/request/key-state.ts";
+export type { AlarmHandler } from "./library/node/state/alarms.ts";
 export type { StorageNode } from "./library/join/storage-node.ts";
 export type { Logger } from "./library/observe/log.ts";
 export type { KeySource } from "./library/request/key/reader.ts";

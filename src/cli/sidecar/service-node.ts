@@ -29,6 +29,7 @@ import {
 import { Untouched } from "./memory/untouched.ts";
 import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
+import type { KeptState } from "./state/kept-state.ts";
 import { leaveMsOf, type StopTimes } from "./stop-budget.ts";
 import type { ServiceFacts } from "./surface.ts";
 import { CliError } from "../messages/failure.ts";
@@ -50,6 +51,8 @@ export interface ServiceNodeOptions extends MemoryOptions, StopTimes {
   /** The addresses of the sidecar's own ports. */
   readonly listen?: string | undefined;
   readonly http?: string | undefined;
+  /** Needed with `state`. */
+  readonly dataDir?: string | undefined;
   readonly allowBypass?: boolean | undefined;
   readonly command?: Command | undefined;
   readonly healthPath?: string | undefined;
@@ -80,6 +83,7 @@ export class ServiceNode implements Backend {
   readonly #health: ServiceHealth;
   readonly #guard: MemoryGuard;
   #hooks: Hooks | undefined;
+  #state: KeptState | undefined;
   #node: StorageNode | undefined;
   /** Why the service that this sidecar runs is down, from its crash until it is ready again. */
   #crash: string | undefined;
@@ -118,10 +122,11 @@ export class ServiceNode implements Backend {
       upstream,
       mode: this.#mode,
       timers: systemTimers,
-      send: upstreamSender({
-        onUpstreamError: health.onError,
-        onUpstreamResponse: health.onAnswer,
-      }),
+      hasState: options.state,
+      send: upstreamSender(
+        { onUpstreamError: health.onError, onUpstreamResponse: health.onAnswer },
+        (call, given, send) => this.#state?.startRequest(call, given, send),
+      ),
       restart: () => this.#restart(),
     });
     if (command !== undefined) health.onAbsent("the service is starting");
@@ -134,8 +139,9 @@ export class ServiceNode implements Backend {
     const isCreated = (await check()) === true;
     const before = this.#mode === "preloaded" ? await unowned?.() : undefined;
     if (signal.aborted) return undefined;
-    logMemoryRule(logger, this.#mode);
+    logMemoryRule(logger, this.#mode, this.#options.state);
     if (isCreated) logger.info("keyspaceCreated", { keyspace: routing.keyspace });
+    if (this.#options.state === true) this.#state = await this.#openState();
     const startMs = performance.now();
     await this.#supervisor?.start();
     void health.run();
@@ -153,11 +159,16 @@ export class ServiceNode implements Backend {
       id,
       keyspaces: [routing.keyspace],
       leaveOnSignals: false,
+      mover: this.#state?.store,
       isHealthy: ({ rangeId }) =>
         this.#problem === undefined && this.#hooks?.isUnheard(rangeId) !== true,
     });
     if (node === undefined) return undefined;
     StorageNode.markAsRelay(node);
+    this.#state?.attach(node, {
+      upstream: this.#upstream,
+      mayTake: ({ fenceToken }) => guard.judge(fenceToken) === "send",
+    });
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
     this.#report();
     if (this.#crash !== undefined && this.#isCrashEnded) this.#onCrashEnded();
@@ -196,6 +207,20 @@ export class ServiceNode implements Backend {
     this.#left.abort();
     clearTimeout(this.#restartTimer);
     await this.#supervisor?.stop();
+    if (this.#state === undefined) return;
+    // After a failed start the node is still running, and uses the store until it has left.
+    await this.#node?.leave();
+    await this.#state.close();
+  }
+
+  /** Only such a sidecar loads the ready store. */
+  async #openState(): Promise<KeptState> {
+    const { dataDir, logger } = this.#options;
+    const { KeptState } = await import("./state/kept-state.ts");
+    const log = new LogLimit(logger, systemClock);
+    const problem = "the service wrote to a cadastre-state URL after its response, without effect";
+    const onLateWrite = (): void => log.warn("lateStateWrite", "", { problem });
+    return KeptState.open(defined(dataDir, "a sidecar with state has a directory"), onLateWrite);
   }
 
   /** If a planned restart were a fault, ranges would leave, and restart their next owner too. */

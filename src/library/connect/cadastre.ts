@@ -63,6 +63,11 @@ export class Cadastre {
     this.#host = { ...host, closing: this.#closed.signal, ensured: this.#ensured };
   }
 
+  /** For the test cluster. */
+  protected static ensuredBy(cadastre: Cadastre): ReadonlySet<string> {
+    return cadastre.#ensured;
+  }
+
   /**
    * Creates the keyspace unless it exists. Every process may call it at every start, also at the
    * same time. Throws ALREADY_EXISTS if it exists with another kind, hash function, data or mode.

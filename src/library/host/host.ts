@@ -16,11 +16,20 @@ import type { RevocationSource } from "../../common/tls/revoked-peer.ts";
 import type { TlsFiles } from "../../common/tls/tls-files.ts";
 import type { Log } from "../observe/log.ts";
 
+/** The time of alarms, in ms since 1970. It decides nothing about ownership. */
+export interface WallClock {
+  nowMs(): number;
+  /** Takes a time that a program has reckoned from `Date.now`. */
+  fromDate(atMs: number): number;
+}
+
 export interface Host {
   readonly client: Client;
   /** Keeps counting while the machine is suspended, because leases are measured with it. */
   readonly clock: Clock;
   readonly timers: Timers;
+  /** Only virtual time sets it. Default: `Date.now`. */
+  readonly wall?: WallClock | undefined;
   /** Opens the connections of `routes.fetch`. */
   readonly agent: NodeAgent;
   /** The files of `connect`'s option `tls`. */

@@ -13,7 +13,7 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { headersToClaim } from "../request/claim.ts";
 import { checkLimits } from "../request/errors.ts";
 import { isIdempotentMethod } from "../node/repeats.ts";
-import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../request/context.ts";
+import type { Forward, ForwardTarget, RunOptions, StateContext } from "../request/context.ts";
 import { type RequestPath, type Start, STRAY_WRITE } from "../node/request-path.ts";
 import { digestOf, isChosenId, isComparable, routeOf } from "../request/operation.ts";
 import { callerOf, isDenial, type Sender } from "./caller.ts";
@@ -38,7 +38,7 @@ const BODY_BYTES_MAX = 1024 * 1024;
 const BODY_READ = "the request body was already read; mount the node before any body parser";
 
 /** What an HTTP handler is told about an admitted request. */
-export interface HttpContext extends RequestContext {
+export interface HttpContext extends StateContext {
   /** The whole request body; empty if there is none. */
   readonly body: Buffer;
 }
@@ -140,6 +140,7 @@ export function httpResponder<Request extends ServedRequest>(
         // The handler may be mounted behind the middleware.
         caller: raw.cadastre?.caller ?? callerOf(raw, claim.value.operationId ?? "", sender.value),
         isDenial: ({ status }) => isDenial(status),
+        isFailure: ({ status }) => status >= 500,
         arrivedAtMs,
         isSecret: routedSecretCheck(raw),
         serial,

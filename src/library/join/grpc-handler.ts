@@ -18,11 +18,11 @@ import { type CallerProofs, OWN_REQUEST, PROOF_HEADER } from "../request/caller-
 import { headersToClaim } from "../request/claim.ts";
 import { digestOf, isChosenId, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../request/operation.ts";
 import { callTarget, type GrpcTarget } from "../routes/routes.ts";
-import type { Forward, RequestContext, RunOptions } from "../request/context.ts";
+import type { Forward, RunOptions, StateContext } from "../request/context.ts";
 import type { RequestPath } from "../node/request-path.ts";
 
 export type GrpcHandler<Request, Answer> = (
-  context: RequestContext,
+  context: StateContext,
   call: ServerUnaryCall<Request, Answer>,
 ) => Answer | Promise<Answer>;
 

@@ -44,7 +44,7 @@ import type {
   ShardingOptions,
 } from "../proxy/options.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
-import { drainTimesOf, type JoinOptions } from "../node/join-options.ts";
+import { drainTimesOf, type JoinOptions, STATE_STORE_REMEDY } from "../node/join-options.ts";
 import { misplacedRangeWarner } from "../node/misplaced-ranges.ts";
 import type { RestartTurns } from "../node/life/restart-turns.ts";
 import type { ServiceFaults } from "../node/life/service-faults.ts";
@@ -53,7 +53,11 @@ import { Operations } from "../node/operations.ts";
 import type { LeaveResult } from "../node/ranges/failed-flushes.ts";
 import type { IncomingEvents, NodeEvents } from "../node/ranges/participants.ts";
 import type { RangeTable } from "../node/ranges/range-table.ts";
-import type { RequestContext, RunOptions, Some } from "../request/context.ts";
+import type { RequestContext, RunOptions, Some, StateContext } from "../request/context.ts";
+import { type AlarmHandler, Alarms } from "../node/state/alarms.ts";
+import { type States, statesOf } from "../node/state/states.ts";
+import type { Timers } from "../client/ports.ts";
+import type { Mover } from "../replication/mover.ts";
 import { RequestPath } from "../node/request-path.ts";
 import { shownError } from "../observe/shown-error.ts";
 import { callInChain, isInChain } from "../request/call-chain.ts";
@@ -71,6 +75,14 @@ export interface NodeInsides extends Pick<NodeParts, "keyspaces">, Pick<NodeHook
   readonly ranges: RangeTable;
 }
 
+/** What a sidecar with state uses of its node. */
+export interface NodeState {
+  readonly states: States;
+  readonly alarms: Alarms;
+  readonly mover: Mover;
+  readonly timers: Timers;
+}
+
 /** Returned by `cadastre.join`. */
 export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   /** Its type leaves out `incoming`, so that programs which do not know that event compile. */
@@ -82,6 +94,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   readonly #parts: NodeParts;
   readonly #path: RequestPath;
   readonly #fronts: NodeFronts;
+  readonly #state: NodeState | undefined;
   readonly #unsubscribe: () => void;
   #afterSeatStops: (() => void) | undefined;
   #stopping: Promise<void> | undefined;
@@ -100,8 +113,15 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     const warn = (error: unknown): void => this.#warn(error);
     const operations = new Operations(deduplication, host.clock);
     const moving = parts.attachment?.start(parts.seat, warn);
-    const path = new RequestPath({ ...parts, moving, operations, queue: parts.life.queue, warn });
+    const states = statesOf(parts);
+    const { queue } = parts.life;
+    const path = new RequestPath({ ...parts, moving, operations, queue, states, warn });
     this.#path = path;
+    if (states !== undefined && moving !== undefined) {
+      const alarms = new Alarms({ ...parts, states, path, warn });
+      parts.life.ranges.add(alarms);
+      this.#state = { states, alarms, mover: moving.mover, timers: host.timers };
+    }
     this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
     parts.life.ranges.add(misplacedRangeWarner(parts, warn));
     StorageNode.reportListenersOf(this, this);
@@ -171,6 +191,24 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   /** For a sidecar, whose service can fail without it. */
   static faults(node: StorageNode): ServiceFaults {
     return node.#parts.life.faults;
+  }
+
+  /** Throws a TypeError if the node's store cannot keep state. */
+  static state(node: StorageNode): NodeState {
+    if (node.#state !== undefined) return node.#state;
+    throw new TypeError(`node ${node.id} keeps no state; ${STATE_STORE_REMEDY}`);
+  }
+
+  /**
+   * Sets the handler of the alarms that `context.state.setAlarm` has set. It runs on the key's
+   * owner, at or after the alarm's time, and its changes take effect once. If it throws, it runs
+   * again after a delay that grows from a second to a minute.
+   *
+   * @example node.alarm(({ state }) => state.delete("session"));
+   */
+  alarm(handler: AlarmHandler): void {
+    if (typeof handler !== "function") throw new TypeError("node.alarm needs a function; give one");
+    StorageNode.state(this).alarms.setRunner((context) => handler(context));
   }
 
   /**
@@ -268,7 +306,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
    */
   run<Value>(
     request: Claim,
-    handler: (context: RequestContext) => Value | Promise<Value>,
+    handler: (context: StateContext) => Value | Promise<Value>,
     options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
     warnOfRunOptions(options, this.#parts.host.log);

@@ -31,7 +31,7 @@ import {
   unseal,
   witnessName,
 } from "./layout.ts";
-import { type Db, openChecked, type Opened, visitRows } from "./opening.ts";
+import { type Db, openChecked, type Opened, type Snapshot, visitRows } from "./opening.ts";
 import { scrubRegularly } from "./integrity/scrubber.ts";
 import type { UncheckedTables } from "./integrity/unchecked.ts";
 import { isWitnessed, visitPairs } from "./integrity/witnesses.ts";
@@ -55,6 +55,8 @@ export type ReadRows = ReadonlyMap<string, Buffer | undefined | Error>;
 class RottenRow extends Error {}
 
 export class Database {
+  /** Rises when the database is about to be opened again, which ends its snapshots. */
+  openCount = 0;
   readonly #dir: string;
   readonly #logBytes: number;
   readonly #level: LockedLevel<string, Buffer>;
@@ -120,7 +122,7 @@ export class Database {
   }
 
   /** Unlike `get`, this can see a batch that is not in the log yet. */
-  async getMany(names: string[]): Promise<ReadRows> {
+  async getMany(names: string[], snapshot?: Snapshot): Promise<ReadRows> {
     const { unchecked } = this.#state;
     for (const name of unchecked.isDone ? [] : names) {
       await checkTables(unchecked, { gte: name, lt: `${name}\0` });
@@ -129,10 +131,10 @@ export class Database {
       // This comes first, because a write after the read must not vouch for what was read.
       const lost = new Set<string>();
       for (const name of this.damage.isEmpty ? [] : names) {
-        if (await this.#isLost(db, name)) lost.add(name);
+        if (await this.#isLost(db, name, snapshot)) lost.add(name);
       }
       const witnessed = names.filter((gte) => this.#hasWitnesses({ gte, lt: `${gte}\0` }));
-      const values = await db.getMany([...names, ...witnessed.map(witnessName)]);
+      const values = await db.getMany([...names, ...witnessed.map(witnessName)], { snapshot });
       const witnesses = new Map(witnessed.map((name, at) => [name, values[names.length + at]]));
       const rows = new Map<string, Buffer | undefined | Error>();
       for (const [at, name] of names.entries()) {
@@ -145,12 +147,16 @@ export class Database {
   }
 
   /** Visits rows in order, until `visit` returns false. Rejects if it comes to lost ones. */
-  async each(bounds: Bounds, visit: (name: string, stored: Buffer) => boolean): Promise<void> {
+  async each(
+    bounds: Bounds,
+    visit: (name: string, stored: Buffer) => boolean,
+    snapshot?: Snapshot,
+  ): Promise<void> {
     const { unchecked } = this.#state;
     let last: string | undefined;
     let wantsMore = true;
     await this.read(async (db) => {
-      const rest = last === undefined ? bounds : { ...bounds, gte: `${last}\0` };
+      const rest = { ...bounds, gte: last === undefined ? bounds.gte : `${last}\0`, snapshot };
       const lostFrom = this.damage.firstLost(rest);
       const hasWitnesses = this.#hasWitnesses(rest);
       const onRow = (name: string, stored: Buffer | undefined, witness?: Buffer): boolean => {
@@ -165,9 +171,15 @@ export class Database {
     });
     const lt = wantsMore ? bounds.lt : `${last}\0`;
     if (!unchecked.isDone) await checkTables(unchecked, { gte: bounds.gte, lt });
+    await this.whenLogged(bounds);
+  }
+
+  /** Set while a batch with rows within the bounds can be read, and is not in the log yet. */
+  whenLogged({ gte, lt }: Bounds): Promise<void> | undefined {
     for (const name of this.#writing?.rows.keys() ?? []) {
-      if (name >= bounds.gte && name < bounds.lt) return this.#writing?.done;
+      if (name >= gte && name < lt) return this.#writing?.done;
     }
+    return undefined;
   }
 
   async sizeBytes({ gte, lt }: Bounds): Promise<number> {
@@ -289,9 +301,11 @@ export class Database {
     throw new RottenRow("a value is missing or out of date");
   }
 
-  async #isLost(db: Db, name: string): Promise<boolean> {
+  async #isLost(db: Db, name: string, snapshot: Snapshot | undefined): Promise<boolean> {
     const [serial, known] = [this.damage.lostAt(name), knownName(name)];
-    return serial > 0 && rowToCount(this.#checked(known, await db.get(known))) < serial;
+    return (
+      serial > 0 && rowToCount(this.#checked(known, await db.get(known, { snapshot }))) < serial
+    );
   }
 
   #lostError(): Rejection {
@@ -315,6 +329,7 @@ export class Database {
   }
 
   async #load(eagerBytes = Infinity): Promise<void> {
+    this.openCount++;
     await this.#db.close();
     this.#opened = await openChecked({
       level: this.#level,

@@ -34,6 +34,7 @@ export class Batch {
   readonly receiptIds: Set<string> = new Set();
   /** Resolves when the batch has been written, or has failed. */
   readonly ended: Promise<void>;
+  isWritten = false;
   bytes = 0;
   readonly #before: ReadRows;
 
@@ -64,6 +65,8 @@ export class Batch {
 export class GroupCommit {
   /** May add rows to each batch, given the positions that the batch removes from the log. */
   complete: (batch: Batch, removed: readonly number[]) => void = () => {};
+  /** May add rows that follow from those of the batch's jobs. */
+  index: (batch: Batch) => Promise<void> | undefined = () => undefined;
   readonly #database: Database;
   readonly #batchBytes: number;
   #queue: Waiting[] = [];
@@ -108,11 +111,14 @@ export class GroupCommit {
         await this.#database.recover();
         const batch = new Batch(await this.#readFor(jobs), ended);
         jobs = this.#fill(batch, jobs);
+        const indexing = this.index(batch);
+        if (indexing !== undefined) await indexing;
         const { log } = this.#database;
         const drops = jobs[0]?.job.drop && jobs.flatMap(({ job }) => job.drop ?? []);
         const edit = drops ? log.dropAll(drops) : log.append(batch.logged);
         this.complete(batch, edit.remove);
         await this.#database.write(batch.rows, edit);
+        batch.isWritten = true;
         // An update that threw may have seen a write of this batch, so it has waited too.
         for (const { reject, resolve, thrown } of jobs) {
           if (thrown === undefined) resolve();

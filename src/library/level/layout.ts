@@ -6,6 +6,8 @@
  *   epoch/<keyspace and span>        a fencing high-water mark, as text
  *   receipt/<namespace>/<key in hex>/<id>   the table's time in ms as a double, then the result
  *   receipt-clock                    the table's time, its horizon and a serial, as three doubles
+ *   alarm/<namespace>/<time and key in hex>   a zero byte, then that alarm's value
+ *   alarm-serial                     the damage since which that index was made, as a double
  *   batches                          how many batches were written, as a double
  *   witness/<namespace>/<key in hex> the checksum of that value, for the keyspaces' namespaces
  *   known/<name>                     the damage since which that row was written, as a double
@@ -30,6 +32,8 @@ export const ALL_BOUNDS: Bounds = { gte: "", lt: "~" };
 /** The values of all keyspaces. The library's own namespaces begin with "#", and come before. */
 export const USER_BOUNDS: Bounds = { gte: "value/$", lt: "value0" };
 export const WITNESS_BOUNDS: Bounds = { gte: "witness/", lt: "witness0" };
+export const ALARM_BOUNDS: Bounds = { gte: "alarm/", lt: "alarm0" };
+export const ALARM_SERIAL = "alarm-serial";
 export const BATCH_COUNT = "batches";
 export const LOG_BOUNDS: Bounds = { gte: "log/", lt: "log0" };
 export const EPOCH_BOUNDS: Bounds = { gte: "epoch/", lt: "epoch0" };
@@ -72,6 +76,10 @@ export function nameToReceipt(name: string): ReceiptName {
 export function receiptBoundsOf({ namespace, span: { endKey, startKey } }: DataRange): Bounds {
   const firstOf = (key: Bytes): string => receiptName(namespace, { id: "", key });
   return { gte: firstOf(startKey), lt: endKey ? firstOf(endKey) : `receipt/${namespace}0` };
+}
+
+export function alarmName(namespace: string, mark: string): string {
+  return `alarm/${namespace}/${mark}`;
 }
 
 export function logName(position: number): string {

@@ -30,6 +30,7 @@ import {
   valueName,
   witnessName,
 } from "./layout.ts";
+import type { Snapshot } from "./opening.ts";
 import type { LevelReceipts } from "./receipts.ts";
 import { isWitnessed, visitPairs } from "./integrity/witnesses.ts";
 
@@ -185,6 +186,7 @@ export async function readPage(
   range: DataRange,
   maxBytes: number,
   limit: number,
+  snapshot?: Snapshot,
 ): Promise<Page> {
   const page: Page = { entries: [], nextKey: undefined };
   let bytes = 0;
@@ -197,10 +199,10 @@ export async function readPage(
     return !isFull;
   };
   const bounds = boundsOf(range);
-  if (bounds.lt === `${bounds.gte}00`) {
+  if (snapshot === undefined && bounds.lt === `${bounds.gte}00`) {
     // The span holds one key, and a point read costs a fraction of an iterator.
     const stored = await database.get(bounds.gte);
     if (stored !== undefined) visit(bounds.gte, stored);
-  } else await database.each(bounds, visit);
+  } else await database.each(bounds, visit, snapshot);
   return page;
 }

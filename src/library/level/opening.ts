@@ -43,6 +43,7 @@ export type Db = Level<string, Buffer> & {
   approximateSize?(start: string, end: string): Promise<number>;
   compactRange?(start: string, end: string): Promise<void>;
 };
+export type Snapshot = ReturnType<Db["snapshot"]>;
 type Repairable = typeof Level & { repair(dir: string): Promise<void> };
 
 export interface Opening {
@@ -161,7 +162,7 @@ export function openRows(db: Db, options: Bounds & IteratorOptions<string, Buffe
 /** Visits stored rows in order, until `visit` returns false. */
 export async function visitRows(
   db: Db,
-  bounds: Bounds & { readonly reverse?: boolean },
+  bounds: Bounds & { readonly reverse?: boolean; readonly snapshot?: Snapshot | undefined },
   visit: (name: string, stored: Buffer) => boolean,
 ): Promise<void> {
   const iterator = openRows(db, bounds);

@@ -7,7 +7,7 @@ import { checkLimits } from "../request/errors.ts";
 import { nextHeaders } from "../http/scan.ts";
 import { partialReceipt } from "../node/moving/receipts.ts";
 import { noteGet, noteScan } from "../node/moving/store-reads.ts";
-import { checkLocal, lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
+import { fenceWrite, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
 import type { RequestContext } from "../request/context.ts";
 import { type Writer, WRITERS } from "../node/writer.ts";
 import { RunningHandler } from "../request/running-handler.ts";
@@ -40,7 +40,9 @@ import {
   toBytes,
   writersOf,
 } from "./requests.ts";
-import { Turns } from "./turns.ts";
+import { LevelState } from "./state.ts";
+import { Turns } from "../node/turns.ts";
+import { checkNoState, STATE_STORES } from "../node/state/state-store.ts";
 
 const LOG_BYTES = 32 * 1024 * 1024;
 const RETENTION_MS = 300_000;
@@ -129,7 +131,10 @@ export class LevelStore extends LevelMover {
   readonly epochs: EpochMemory;
   readonly #database: Database;
   readonly #commits: GroupCommit;
-  readonly #turns = new Turns();
+  readonly #turns = new Turns({
+    isShared: true,
+    advice: "make the call before store.get, or write both keys with one node.runAll",
+  });
   /** The last write to each row that is queued or being synced. */
   readonly #writing = new Map<string, Promise<void>>();
   /** Writes are listed only once a read has taken a turn. This stands for those before it. */
@@ -145,6 +150,9 @@ export class LevelStore extends LevelMover {
     this.#database = database;
     this.#commits = commits;
     this.epochs = epochs;
+    const commit = (change: Change, writer: Writer): Promise<void> =>
+      this.#commit(...this.#jobOf(change, [writer]));
+    STATE_STORES.set(this, new LevelState(database, commits, commit));
   }
 
   /**
@@ -156,6 +164,7 @@ export class LevelStore extends LevelMover {
    */
   async get(context: RequestContext): Promise<Buffer | undefined> {
     const name = nameOf(context);
+    checkNoState(this, context.keyspace);
     noteGet(this, context, storedKey);
     const writer = WRITERS.get(context.fenceToken);
     if (writer?.handler?.hasEnded === false) {
@@ -209,7 +218,8 @@ export class LevelStore extends LevelMover {
     checkWrite(options);
     const result = resultOf(options);
     const change = changeOf(writes, result);
-    await this.#write(change, writersOf(writes.map(([context]) => context.fenceToken)));
+    const writers = writersOf(writes.map(([context]) => context.fenceToken));
+    await this.#submit(...this.#jobOf(change, writers));
     return result;
   }
 
@@ -222,10 +232,11 @@ export class LevelStore extends LevelMover {
    * const receipt = receiptOf(context, answer);
    * await store.write({ namespace: namespaceOf(context), entries, receipt });
    */
-  write(change: Change): Promise<void> {
+  async write(change: Change): Promise<void> {
     const writers = writersOf([change.receipt]);
     const error = sizeError(change, writers);
-    return error === undefined ? this.#write(change, writers) : Promise.reject(error);
+    if (error !== undefined) throw error;
+    await this.#submit(...this.#jobOf(change, writers));
   }
 
   /**
@@ -275,6 +286,7 @@ export class LevelStore extends LevelMover {
   async scan(context: RequestContext, options: ScanOptions = {}): Promise<ScanPage> {
     checkScan(options);
     const { limit, nextRangeKey, span } = planScan(context, options);
+    checkNoState(this, context.keyspace);
     noteScan(context);
     const range = { namespace: namespaceOf(context), span };
     const page = await readPage(this.#database, range, SCAN_BYTES, limit);
@@ -305,16 +317,20 @@ export class LevelStore extends LevelMover {
     await this.#database.close();
   }
 
-  #write(change: Change, writers: readonly Writer[]): Promise<void> {
+  #jobOf(change: Change, writers: readonly Writer[]): [Write, Job] {
     const { entries, namespace, receipt } = change;
     const keys = entries.map(({ key }) => key);
     const names = keys.map((key) => valueName(namespace, key));
     if (receipt !== undefined) keys.push(receipt.key);
     const addTo = (batch: Batch): void => this.#add(batch, change, names);
-    return this.#submit({ namespace, keys, writers }, { names, addTo });
+    return [
+      { namespace, keys, writers },
+      { names, addTo },
+    ];
   }
 
   #submit(write: Write, job: Job): Promise<void> {
+    checkNoState(this, write.namespace);
     if (this.#unlisted === undefined) return this.#commit(write, job);
     const { names } = job;
     const queue = (): Promise<void> => {
@@ -339,9 +355,7 @@ export class LevelStore extends LevelMover {
     const preparation = fence?.preparation(write);
     if (preparation !== undefined) return preparation.then(() => this.#commit(write, job));
     const addTo = (batch: Batch): void => {
-      if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
-      checkLocal(write, fence);
-      fence?.admit(write, batch.ended);
+      fenceWrite(write, fence, batch.ended);
       job.addTo(batch);
       for (const writer of write.writers) writer.hasWritten = true;
     };

@@ -19,7 +19,8 @@ import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
 import type { RangeEntry } from "./ranges/range-entry.ts";
-import { overwrite, type RequestContext, type RunOptions, type Some } from "../request/context.ts";
+import { overwrite, type RequestContext, type RunOptions, type Some, type StateContext } from "../request/context.ts";
+import { NO_STATE } from "../request/key-state.ts";
 import { WRITERS } from "./writer.ts";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";
 
@@ -241,7 +242,7 @@ export class Admitter {
   }
 }
 
-function nameOf(
+export function nameOf(
   {
     epochFloor,
     keyspace,
@@ -272,6 +273,7 @@ export function contextOf(
     route,
     caller,
     readOnly,
+    state: NO_STATE,
   };
   // A result may expire while a slow handler is on its way to the store, so the age keeps counting.
   if (ageMs) Object.defineProperty(context, "operationAgeMs", { enumerable: true, get: ageMs });
@@ -283,7 +285,7 @@ export function contextOf(
     return signal;
   };
   (context as Watched)[WATCHED] = watch;
-  return Object.defineProperty(context, "signal", WATCHED_SIGNAL) as RequestContext;
+  return Object.defineProperty(context, "signal", WATCHED_SIGNAL) as StateContext;
 }
 
 export function notReady(

@@ -20,11 +20,14 @@ import { checkServed, namedKeyspaces } from "../fence/served-keyspaces.ts";
 import { isNodeAddress } from "../request/address.ts";
 import { keyReader, type KeySource } from "../request/key/reader.ts";
 import type { DeduplicationLimits } from "./operations.ts";
+import { STATE_STORES } from "./state/state-store.ts";
 import { isName } from "../../common/wire/limits.ts";
 
 const RELEASE_MS = 15_000;
 /** With the wait for `lost` listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */
 export const LEAVE_MS = 20_000;
+
+export const STATE_STORE_REMEDY = "pass a store of openLevelStore to join as mover";
 
 type PassedToSeat = "zone" | "labels" | "capacity" | "decideBounds";
 
@@ -160,11 +163,20 @@ function checkMover({ copyTimeoutMs, mover, ...options }: JoinOptions): void {
   if (missing.length > 0) throw new TypeError(`mover lacks ${missing.join(", ")}; see RangeMover`);
 }
 
+export function keepsState(mover: JoinOptions["mover"]): boolean {
+  return mover !== undefined && STATE_STORES.has(mover);
+}
+
 /** Throws a TypeError if the node has joined for a keyspace of which it could get no range. */
 export function checkCanReplicate(
   { id, keyspaces, mover }: JoinOptions,
   records: ReadonlyMap<string, KeyspaceRecord>,
 ): void {
+  const stateful = namedKeyspaces(keyspaces).find((name) => records.get(name)?.hasState === true);
+  if (stateful !== undefined && !keepsState(mover)) {
+    const cause = `node ${id} has no store that can keep the state of keyspace ${stateful}`;
+    throw new TypeError(`${cause}; ${STATE_STORE_REMEDY}`);
+  }
   for (const name of mover === undefined ? namedKeyspaces(keyspaces) : []) {
     const { minInSync = 1 } = records.get(name) ?? {};
     if (minInSync === 1) continue;

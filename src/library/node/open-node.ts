@@ -20,6 +20,7 @@ import {
   checkJoinOptions,
   drainTimesOf,
   type JoinOptions,
+  keepsState,
   neededKeyspaces,
 } from "./join-options.ts";
 import { KnownKeyspaces, type KnownOptions } from "./known-keyspaces.ts";
@@ -38,6 +39,7 @@ export interface NodeParts {
   readonly attachment: MoverAttachment | undefined;
   /** undefined: the node does not report its load. */
   readonly measures: OwnMeasures | undefined;
+  readonly stopped: AbortSignal;
   /** Closes what was opened for the seat. `isClean`: the node has left. */
   readonly release: (isClean: boolean) => Promise<void>;
 }
@@ -95,6 +97,7 @@ export async function openNode<Node>(
       start: data.start,
       nodeId: options.id,
       reportLoad: measures !== undefined,
+      keepsState: keepsState(options.mover) || undefined,
       measures,
       lineage,
       ...placeOf(host, options, hooks),
@@ -111,7 +114,7 @@ export async function openNode<Node>(
         observer.onSeatEvent(event);
       },
     });
-    return build({ host, options, seat, keyspaces, life, observer, attachment, measures, release });
+    return build({ ...parts, options, seat, observer, attachment, release });
   } catch (error) {
     await seat?.close({ release: true });
     await release(false);

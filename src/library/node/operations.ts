@@ -103,6 +103,8 @@ export interface ProxiedOperation extends Omit<Attempt, "epoch"> {
   isSpent?: boolean;
   /** The service has had a write that it must not get again. */
   isFinal?: boolean;
+  /** It repeats such a write, so only a receipt may answer it. Otherwise it gets this. */
+  readonly withoutReceipt?: Refusal | undefined;
   endedAtMs: number;
 }
 
@@ -110,6 +112,8 @@ interface ProxiedTerms {
   readonly isFromRoutes: boolean;
   /** The method is idempotent, or the service is declared repeatable. */
   readonly mayRepeat: boolean;
+  /** The service's responses are stored with its state. */
+  readonly hasReceipts?: boolean | undefined;
 }
 
 export interface ReplicaOperation extends Pick<Attempt, "name"> {
@@ -224,8 +228,9 @@ export class Operations {
   ): Result<ProxiedOperation, Refusal> {
     const earlier = this.#running.get(name) ?? this.#proxiedWrites.get(name);
     const refusal = earlier && "endedAtMs" in earlier && this.#objection(earlier, caller, terms);
-    if (refusal) return failed(refusal);
-    const operation = { name, caller, endedAtMs: Infinity };
+    const mayHaveReceipt = refusal && terms.hasReceipts === true && isForWantOfResult(refusal);
+    if (refusal && !mayHaveReceipt) return failed(refusal);
+    const operation = { name, caller, endedAtMs: Infinity, withoutReceipt: refusal || undefined };
     this.add(operation);
     return ok(operation);
   }
@@ -258,6 +263,10 @@ export class Operations {
     const details = { metadata: { cause: STILL_RUNNING }, retryAfterMs: STILL_RUNNING_RETRY_MS };
     return localRefusal("TRANSIENT", RUNNING_MESSAGE, details);
   }
+}
+
+function isForWantOfResult({ metadata, reason }: Refusal): boolean {
+  return reason === "EXPIRED_ID" && metadata["cause"] !== "credentials";
 }
 
 /** What the repeat of a write gets, if its result is spent. */

@@ -43,7 +43,14 @@ import {
   spentRefusal,
 } from "./operations.ts";
 import { afterNestedWrite, noReceipt, vouchForRepeats } from "./repeats.ts";
-import { Rejection, type RequestContext, type RunOptions, type Some } from "../request/context.ts";
+import {
+  Rejection,
+  type RequestContext,
+  type RunOptions,
+  type Some,
+  type StateContext,
+} from "../request/context.ts";
+import type { OpenState, States } from "./state/states.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
@@ -57,7 +64,12 @@ const UNCONFIRMED_MESSAGE = "the range's replicas have not confirmed the operati
 /** The `cause` of the error for a change that left its request's ranges. */
 export const STRAY_WRITE = "stray";
 
-type Handler<T> = (contexts: Some<RequestContext>, delivery: Delivery) => T | Promise<T>;
+/** `open` is set if the request has a key's state. */
+type Handler<T> = (
+  contexts: Some<StateContext>,
+  delivery: Delivery,
+  open?: OpenState,
+) => T | Promise<T>;
 
 export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Origin {
   /** The caller has asked for a stream, which the handler may open. */
@@ -70,6 +82,8 @@ export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Orig
   readonly needsOwner?: boolean | undefined;
   /** Whether a result turns the caller's credentials down. */
   readonly isDenial?: ((value: Value) => boolean) | undefined;
+  /** Whether a result drops the handler's changes to its key's state. */
+  readonly isFailure?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
   readonly replay?: ((result: unknown) => Value) | undefined;
 }
@@ -78,12 +92,16 @@ export interface StreamOptions extends AdmitOptions, Patience {
   readonly isStreamed: true;
   /** Whether the request may wait for a range that is changing hands. */
   readonly mayWait: boolean;
+  /** The sender keeps the key's state, and so sees to receipts and replicas itself. */
+  readonly hasState?: boolean | undefined;
 }
 
 export interface RequestPathParts extends AdmitterParts {
   readonly measures?: OwnMeasures | undefined;
   readonly observer: NodeObserver;
   readonly queue: NodeQueue;
+  /** undefined: the node's store cannot keep state. */
+  readonly states?: States | undefined;
   readonly warn: (error: unknown) => void;
 }
 
@@ -201,7 +219,7 @@ export class RequestPath {
     const { host, keyspaces, queue } = this.#parts;
     const refusal = foreignClaim(claim, host.client);
     if (refusal !== undefined) return failed(refusal);
-    if (keyspaces.get(claim.keyspace)?.dataKind === "local") {
+    if (keyspaces.get(claim.keyspace)?.dataKind === "local" && options.hasState !== true) {
       const message = `keyspace ${claim.keyspace} has local data; serve it with node.http`;
       return failed(localRefusal("INVALID", message));
     }
@@ -253,13 +271,15 @@ export class RequestPath {
     if (!seat.isHeld(key.keyspace, key.position)) {
       const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
       const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
-      return reads.asReplica(claim, reading, (context) => handler([context], delivery));
+      return reads.asReplica(claim, reading, (context) =>
+        this.#withState([context], undefined, (all, open) => handler(all, delivery, open), options),
+      );
     }
     if (moving?.mover.sharesReads(key) !== true) return undefined;
     return reads.asOwner(claim, reading, {
       admit: () => this.#admitter.admit([claim], { ...options, isCounted: true }),
       run: (request, watched) => {
-        const read: Handler<T> = (contexts, delivery) => watched(() => handler(contexts, delivery));
+        const read: Handler<T> = (...given) => watched(() => handler(...given));
         return this.run([claim], read, options, request);
       },
     });
@@ -295,10 +315,24 @@ export class RequestPath {
       request.handler = started.handler = new RunningHandler(contexts, setting);
       started.bodyDigest = bodyDigest;
       if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
-      const run = (): T | Promise<T> => handler(contexts, delivery);
+      const run = (): T | Promise<T> =>
+        this.#withState(contexts, request, (all, open) => handler(all, delivery, open), options);
       return this.#work(request, run, options, keeping, request.handler);
     };
     return operations.start(request, work, keeping);
+  }
+
+  /** Every context has a `state`, which refuses all calls unless it is replaced here. */
+  #withState<T>(
+    contexts: Some<RequestContext>,
+    request: RunningRequest | undefined,
+    handler: (contexts: Some<StateContext>, open?: OpenState) => T | Promise<T>,
+    { isFailure }: HandlerOptions<T>,
+  ): T | Promise<T> {
+    const { states } = this.#parts;
+    const all = contexts as Some<StateContext>;
+    if (all.length > 1 || states?.has(all[0].keyspace) !== true) return handler(all);
+    return states.run(all[0], request, (open) => handler(all, open), isFailure);
   }
 
   async #work<T>(

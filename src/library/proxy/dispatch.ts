@@ -13,6 +13,7 @@ import { noteUncertain } from "../client/routing/attempts/age.ts";
 import type { UnreachableOwners } from "../client/routing/attempts/unreachable.ts";
 import { RouteError } from "../client/routing/route-error.ts";
 import type { AttemptControl, OperationId } from "../client/routing/types.ts";
+import { readKeyspace } from "../client/shards/keyspace-list.ts";
 import type { Signal } from "../client/signals.ts";
 import { sleep } from "../client/wait.ts";
 import type { Refusal } from "../../common/wire/api.ts";
@@ -63,12 +64,15 @@ export class Dispatcher {
   readonly #senders: Senders;
   #routes: Routes | undefined;
   #reopenAtMs = -Infinity;
+  /** The keyspace has state. A gateway learns that with its first map. */
+  #hasReceipts: boolean;
 
   constructor(host: Host, options: ShardingOptions, owner: Owner | undefined, senders: Senders) {
     this.#senders = senders;
     this.#host = host;
     this.#options = options;
     this.#owner = owner;
+    this.#hasReceipts = owner?.service.hasState === true;
     this.routes();
   }
 
@@ -81,6 +85,7 @@ export class Dispatcher {
     Promise.all([Routes.open(this.#host, keyspace, {}), this.#senders.proofs.whenTried()]).then(
       ([routes]) => {
         this.#routes = routes;
+        if (this.#owner === undefined) void this.#readKeyspace();
         this.unreachable = Routes.overHttp(routes);
         this.unreachable.proxy = { nodeId: this.#owner?.nodeId, isReady: () => this.isReady() };
       },
@@ -100,6 +105,7 @@ export class Dispatcher {
     const { call, key, operationAgeMs, operationId } = errand;
     const { deadlineMs = DEADLINE_MS, keyspace, maxWaiting = WAITING_MAX } = this.#options;
     const { clock, timers } = this.#host;
+    call.hasReceipts = this.#hasReceipts;
     const id = { clientId: operationId, sequence: 0 };
     const firstSentMs = clock.nowMs() - operationAgeMs;
     const route = this.#routes?.peek(key);
@@ -146,6 +152,12 @@ export class Dispatcher {
   deliverAnywhere(call: Call): Promise<Refusal | undefined> {
     const { deadlineMs = DEADLINE_MS } = this.#options;
     return deliverPreflight(call, { deadlineMs, host: this.#host, routes: () => this.routes() });
+  }
+
+  /** Without the record, a write whose owner has died gets an unknown outcome, as elsewhere. */
+  async #readKeyspace(): Promise<void> {
+    const read = await readKeyspace(this.#host.client, this.#options.keyspace, {}).catch(() => {});
+    this.#hasReceipts = read?.record?.hasState === true;
   }
 
   async #findOwner(

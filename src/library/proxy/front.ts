@@ -282,7 +282,9 @@ export class Front {
       "cadastre-outcome": mayHaveRun ? "unknown" : "not-applied",
       ...(operationId && { "cadastre-operation": operationId }),
     };
-    if (reason === "EXPIRED_ID") reply.refuse(refusal, undefined, headers);
+    // A caller that has chosen no id has repeated nothing: this proxy has looked for a receipt.
+    if (reason === "EXPIRED_ID" && (call.isIdChosen || !call.hasReceipts))
+      reply.refuse(refusal, undefined, headers);
     else if ((mayHaveRun || status === undefined) && isEventSource(request) && !call.isDeadly)
       reply.refuseEventSource(mayHaveRun ? "UNCERTAIN" : reason, headers);
     else if (mayHaveRun) {

@@ -66,7 +66,7 @@ export class NodeFronts {
         `node ${nodeId} does not serve keyspace ${keyspace}; add it to join's keyspaces`,
       );
     }
-    if (keyspaces.get(keyspace)?.dataKind === "local") {
+    if (keyspaces.get(keyspace)?.dataKind === "local" && service.hasState !== true) {
       throw new TypeError(
         `keyspace ${keyspace} has local data; use node.http, or data "none" or "shared"`,
       );

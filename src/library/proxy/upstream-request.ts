@@ -9,6 +9,7 @@
  */
 
 import { failed, ok, type Result } from "../../common/base/result.ts";
+import type { Refusal } from "../../common/wire/api.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Signal } from "../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
@@ -39,6 +40,8 @@ export interface UpstreamOptions {
   readonly admitted?: RunningRequest | undefined;
   /** Set if the admitted request has an id that another could repeat. */
   readonly operation?: ProxiedOperation | undefined;
+  /** For a service with state: the request may not run, and gets this if it has no receipt. */
+  readonly withoutReceipt?: Refusal | undefined;
   readonly onAccepted?: (() => void) | undefined;
   /** Called if the admitted request is a read or an abandoned write, and long unanswered. */
   readonly onLongPoll?: (() => void) | undefined;
@@ -147,11 +150,11 @@ export abstract class UpstreamRequest implements OpenUpstream {
 
   protected accept(): void {
     if (this.isAccepted || this.isOver) return;
-    const { body, from, isIdempotent, isRepeat, request } = this.call;
+    const { body, from, isRepeat, isResendable, request } = this.call;
     this.isAccepted = true;
     this.call.dropSignal();
     // An owner can accept a write, hold it for a restart of its service, and then send it back.
-    if (from !== "outside" || (!isIdempotent && this.isServedHere)) body?.forget();
+    if (from !== "outside" || (!isResendable && this.isServedHere)) body?.forget();
     this.acceptBody();
     const isLarge =
       body !== undefined &&

@@ -13,6 +13,7 @@ import type { FenceToken } from "../fence/guard/admission.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { Reason } from "../../common/wire/errors.ts";
 import type { CheckedClaim } from "./claim.ts";
+import type { KeyState } from "./key-state.ts";
 
 /** What a handler is told about an admitted request. */
 export interface RequestContext {
@@ -48,6 +49,12 @@ export interface RequestContext {
   readonly scan?: Span | undefined;
   /** For `receiptOf`. Only a node with a mover sets it. */
   readonly receiptId?: string | undefined;
+}
+
+/** The context of a handler that the node runs itself, and of an alarm. */
+export interface StateContext extends RequestContext {
+  /** The key's rows and alarm. Its calls throw unless the keyspace has `state: true`. */
+  readonly state: KeyState;
 }
 
 /** Replaces an accessor, so that a program can still keep a value of its own under that name. */

@@ -124,6 +124,11 @@ export class MemoryServer {
     return { address: MEMORY_ENDPOINT, services: called, close: () => {} };
   }
 
+  keyspacesWithState(): string[] {
+    const all = this.#core.groups.rootState.keyspaces.toValues();
+    return all.flatMap(({ hasState, settings }) => (hasState === true ? settings.name : []));
+  }
+
   stop(): void {
     this.#stopping.abort();
     this.#ticker.stop();

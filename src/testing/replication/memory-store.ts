@@ -5,7 +5,7 @@
 
 import type { Bytes } from "../../common/base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../../common/base/collections/ordered-map.ts";
-import { type Span, spanContains, WHOLE_SPAN } from "../../common/base/span.ts";
+import { type Span, WHOLE_SPAN } from "../../common/base/span.ts";
 import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
 import { ChangeLog } from "../../library/replication/change-log.ts";
 import {
@@ -18,6 +18,8 @@ import {
   type Receipt,
   type SnapshotPage,
 } from "../../library/replication/range-mover.ts";
+import { checkNoState, STATE_STORES } from "../../library/node/state/state-store.ts";
+import { entriesIn, MemoryState, pageOf } from "./memory-state.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<
   NonNullable<ConstructorParameters<typeof MemoryStore>[0]>
@@ -26,12 +28,18 @@ const warnOfUnknown: OptionCheck = optionCheck<
 export class MemoryStore implements RangeMover {
   readonly #namespaces = new Map<string, OrderedMap<Bytes, Bytes>>();
   readonly #log: ChangeLog;
+  readonly #state = new MemoryState({
+    store: this,
+    valuesOf: (namespace) => this.#namespaces.get(namespace),
+    write: (change) => this.#write(change),
+  });
 
   /** `logBytes` bounds the change log. Default: 32 MiB. */
   constructor(options: { readonly logBytes?: number | undefined } = {}) {
     warnOfUnknown(options);
     const { logBytes } = options;
     this.#log = new ChangeLog({ maxBytes: logBytes });
+    STATE_STORES.set(this, this.#state);
   }
 
   get(namespace: string, key: Bytes): Bytes | undefined {
@@ -40,27 +48,17 @@ export class MemoryStore implements RangeMover {
 
   /** The entries of a namespace, or of a span of it, in key order. */
   *entries(namespace: string, span: Span = WHOLE_SPAN): Generator<Entry> {
-    for (const [key, value] of this.#namespaces.get(namespace)?.entriesFrom(span.startKey) ?? []) {
-      if (!spanContains(span, key)) return;
-      yield { key, value };
-    }
+    yield* entriesIn(this.#namespaces.get(namespace), span);
   }
 
   /** The store's own write, for handlers. */
   write(change: Change): void {
-    this.#set(change);
-    this.#log.append([change]).commit();
+    checkNoState(this, change.namespace);
+    this.#write(change);
   }
 
   async snapshot({ namespace, span }: DataRange, maxBytes: number): Promise<SnapshotPage> {
-    const entries: Entry[] = [];
-    let bytes = 0;
-    for (const entry of this.entries(namespace, span)) {
-      if (bytes >= maxBytes) return { entries, nextKey: entry.key };
-      entries.push(entry);
-      bytes += entryBytes(entry);
-    }
-    return { entries, nextKey: undefined };
+    return pageOf(this.entries(namespace, span), maxBytes, Infinity);
   }
 
   async changes(range: DataRange, after: number, maxBytes: number): Promise<ChangePage> {
@@ -90,10 +88,17 @@ export class MemoryStore implements RangeMover {
     return [...this.entries(namespace, span)].reduce((sum, entry) => sum + entryBytes(entry), 0);
   }
 
+  #write(change: Change): void {
+    this.#set(change);
+    this.#log.append([change]).commit();
+  }
+
   #set({ entries, namespace }: Change): void {
     const values = this.#namespaces.get(namespace) ?? bytesMap<Bytes>();
     this.#namespaces.set(namespace, values);
-    for (const { key, value } of entries) {
+    for (const entry of entries) {
+      const { key, value } = entry;
+      this.#state.onEntry(namespace, entry, values.get(key));
       if (value === undefined) values.delete(key);
       else values.set(key, value);
     }

@@ -31,7 +31,7 @@ const LATE_GRANT_MS = 1_000;
 const HAND_OVER_MS = 2_000;
 const RESTARTING = "the service is being restarted";
 
-export interface MemoryGuardParts extends Pick<RequestHoldParts, "send" | "upstream"> {
+export interface MemoryGuardParts extends Pick<RequestHoldParts, "hasState" | "send" | "upstream"> {
   readonly mode: MemoryMode;
   readonly drainMs: number;
   readonly logger: Logger;

@@ -13,6 +13,8 @@ export interface MemoryOptions {
   readonly memory?: MemoryKind | undefined;
   readonly keepMemory?: boolean | undefined;
   readonly hooksPath?: string | undefined;
+  /** The sidecar keeps the data, and the key's version tells the service if a cache is current. */
+  readonly state?: boolean | undefined;
 }
 
 const RULES: Readonly<Record<MemoryMode, string>> = {
@@ -23,15 +25,19 @@ const RULES: Readonly<Record<MemoryMode, string>> = {
   keep: "the service keeps its memory when keys come back, so it must not cache data that changes",
 };
 
+const STATE_RULE =
+  "the sidecar keeps the state, and cadastre-version says whether a cache is current";
+
 /** undefined: the flags do not say what the service keeps, so the sidecar must not start. */
 export function memoryModeOf(options: MemoryOptions): MemoryMode | undefined {
-  const { hooksPath, keepMemory, memory } = options;
+  const { hooksPath, keepMemory, memory, state } = options;
   if (hooksPath !== undefined) return "hooks";
-  if (keepMemory === true) return "keep";
+  if (keepMemory === true || (state === true && memory === undefined)) return "keep";
   return memory === "lazy" ? "restart" : memory;
 }
 
 /** Writes the first line of the log. */
-export function logMemoryRule(logger: Logger, memory: MemoryMode): void {
-  logger.info("starting", { memory, rule: RULES[memory] });
+export function logMemoryRule(logger: Logger, memory: MemoryMode, hasState = false): void {
+  const rule = hasState && memory === "keep" ? STATE_RULE : RULES[memory];
+  logger.info("starting", { memory, rule });
 }

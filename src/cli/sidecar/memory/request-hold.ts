@@ -33,6 +33,7 @@ export type Verdict = "send" | "hold" | "refuse";
 export interface RequestHoldParts {
   readonly send: SendUpstream;
   readonly upstream: Upstream;
+  readonly hasState?: boolean | undefined;
   /** A request without a key has no tenure. After "send", the request is sent at once. */
   readonly judge: (tenure: Tenure | undefined) => Verdict;
   /** Whether a hand-over is waiting for the range's requests. */
@@ -48,6 +49,10 @@ export class RequestHold implements Service {
 
   constructor(parts: RequestHoldParts) {
     this.#parts = parts;
+  }
+
+  get hasState(): boolean {
+    return this.#parts.hasState === true;
   }
 
   canTake(): boolean {

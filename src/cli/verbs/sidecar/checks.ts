@@ -6,10 +6,16 @@ import { isLoopback } from "../../../directory/server/config/complete.ts";
 import { splitAddress } from "../../../directory/server/config/schema.ts";
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
+import type { KeyspaceOptions } from "../../../index.ts";
 import { checkLabels } from "../directory/nodes.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { memoryModeOf } from "../../sidecar/memory/modes.ts";
 import type { SidecarFlags } from "./flags.ts";
+
+const STATE_REPLICAS = 3;
+
+/** What a sidecar needs of its keyspace. */
+export type NewKeyspace = Pick<SidecarFlags, "replicas" | "state">;
 
 /** A stray word, as from a flag with a space in its value, must not be run as a program. */
 export function checkCommand(command: readonly string[], argv: readonly string[]): void {
@@ -59,7 +65,26 @@ export function checkSidecarFlags(flags: SidecarFlags, hasCommand: boolean): voi
     );
   }
   checkLabels(label, "--label");
+  checkState(flags);
   checkMemory(flags, hasCommand);
+}
+
+function checkState({ dataDir, replicas, state, transferPort, upstream }: SidecarFlags): void {
+  if (state !== true) {
+    if ((replicas ?? transferPort) === undefined) return;
+    const flag = replicas === undefined ? "--transfer-port" : "--replicas";
+    throw usageError(`${flag} has no effect without --state`, "add --state, or leave it out");
+  }
+  if (dataDir === undefined) {
+    const remedy = "give --data-dir with a directory that outlasts this process and its container";
+    throw usageError("--state keeps the service's data, and has no place for it", remedy);
+  }
+  if (upstream !== undefined && !isLoopback(splitAddress(upstream).host)) {
+    throw usageError(
+      `the service at ${upstream} could not reach its state, which is served only on loopback`,
+      "run it beside the sidecar, and give 127.0.0.1 in --upstream",
+    );
+  }
 }
 
 /** Only the user knows what the service keeps, and a wrong guess would lose writes (law 55). */
@@ -95,17 +120,26 @@ function checkMemory(flags: SidecarFlags, hasCommand: boolean): void {
   }
 }
 
-export function missingKeyspace(name: string, isDenied = false): CliError {
+export function missingKeyspace(name: string, isDenied = false, terms: NewKeyspace = {}): CliError {
   return new CliError({
     message: `keyspace ${name} does not exist${isDenied ? ", and a node may not create it" : ""}`,
-    remedy: `create it with ${createCommand(name)}`,
+    remedy: `create it with ${createCommand(name, terms)}`,
     exit: EXIT.notFound,
   });
 }
 
 /** A gateway needs no such check, because it can stand in front of any nodes. */
-export function checkServable({ dataKind, name, placement }: KeyspaceRecord): void {
-  if (dataKind === "local") {
+export function checkServable(record: KeyspaceRecord, terms: NewKeyspace = {}): void {
+  const { dataKind, hasState = false, name, placement } = record;
+  if (hasState && terms.state !== true)
+    throw usageError(`keyspace ${name} has state`, "give --state and --data-dir");
+  if (!hasState && terms.state === true) {
+    throw usageError(
+      `keyspace ${name} was created without state, which cannot be added`,
+      `leave --state out, or create another with ${createCommand("NAME", terms)}`,
+    );
+  }
+  if (dataKind === "local" && !hasState) {
     throw usageError(
       `keyspace ${name} has local data, which a sidecar cannot move`,
       `create another with ${createCommand("NAME")}`,
@@ -119,8 +153,23 @@ export function checkServable({ dataKind, name, placement }: KeyspaceRecord): vo
   }
 }
 
-function createCommand(name: string): string {
-  const options = { kind: "hash", data: "none", placement: "auto" };
+/** The options with which a sidecar creates its keyspace. Two replicas have no safe minimum. */
+export function keyspaceOptionsOf(name: string, terms: NewKeyspace): KeyspaceOptions {
+  const { replicas = STATE_REPLICAS, state } = terms;
+  if (state !== true) return { data: "none" };
+  if (replicas !== 2) return { state, replicas };
+  throw usageError(
+    "with --replicas 2, writes either stop while a node is down, or go to one disk",
+    `use 3, or choose with --min-in-sync in ${createCommand(name, terms)}`,
+  );
+}
+
+function createCommand(
+  name: string,
+  { replicas = STATE_REPLICAS, state }: NewKeyspace = {},
+): string {
+  const data = state === true ? { data: "local", state, replicas } : { data: "none" };
+  const options = { kind: "hash", ...data, placement: "auto" };
   return `\`${commandLine("keyspace create", [name], options)}\``;
 }
 

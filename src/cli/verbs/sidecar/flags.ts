@@ -7,6 +7,7 @@ import {
   HEADER_TIMEOUT_MS,
   KEEP_ALIVE_MS,
 } from "../../sidecar/limits.ts";
+import { REPLICAS_MAX } from "../../../common/base/keyspace-settings.ts";
 import type { MemoryKind } from "../../sidecar/memory/modes.ts";
 import type { TlsMode } from "../../sidecar/port-tls.ts";
 import { parseAddress, durationUpTo, parseWholeNumber } from "../../flags/arguments.ts";
@@ -15,6 +16,7 @@ import { parseSize } from "../move/sizes.ts";
 import { addKeyFlags, type KeyFlags } from "./key-flags.ts";
 
 const DURATION_MS_MAX = 24 * 3_600_000;
+const PORT_MAX = 65_535;
 const COUNT_MAX = 1_000_000;
 const REPLAY_BYTES_MAX = 128 * 2 ** 20;
 
@@ -41,6 +43,9 @@ export interface SidecarFlags extends FrontFlags {
   readonly keepMemory?: boolean;
   readonly advertise?: string;
   readonly dataDir?: string;
+  readonly state?: boolean;
+  readonly replicas?: number;
+  readonly transferPort?: number;
   readonly healthPath?: string;
   readonly healthTimeout: number;
   readonly hooksPath?: string;
@@ -91,6 +96,14 @@ export function timeOption(flag: string, meaning: string, defaultMs: number): Op
 
 export function parseCount(text: string): number {
   return parseWholeNumber(text, { min: 1, max: COUNT_MAX, what: "a number" });
+}
+
+export function parseReplicas(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: REPLICAS_MAX, what: "a number of copies" });
+}
+
+export function parsePort(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: PORT_MAX, what: "a port" });
 }
 
 export function parseHttpAddress(text: string): string {

@@ -21,7 +21,7 @@ import { NodeStart } from "../node/node-start.ts";
 import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 import { tuneEngine } from "../../process/engine.ts";
-import { checkServable, missingKeyspace } from "./checks.ts";
+import { checkServable, keyspaceOptionsOf, missingKeyspace, type NewKeyspace } from "./checks.ts";
 import type { FrontFlags, SidecarFlags } from "./flags.ts";
 import type { Parts } from "./parts.ts";
 import { keyReader, type KeySource } from "../../../library/request/key/reader.ts";
@@ -85,6 +85,7 @@ export function runSidecar(
     const node = {
       address: advertisedAddress(parts.tls, flags.id, flags.advertise ?? flags.listen),
       dataDir: path.resolve(context.cwd, flags.dataDir ?? `.cadastre-node-${flags.id}`),
+      transferAddress: flags.state === true ? transferAddressOf(flags) : undefined,
       drainMs: flags.drain,
       maxInFlight: flags.maxInFlight,
       zone: flags.zone ?? "",
@@ -95,19 +96,24 @@ export function runSidecar(
     return new ServiceNode({
       ...timed,
       ...parts,
+      dataDir: node.dataDir,
       healthTimeoutMs: flags.healthTimeout,
       drainMs: flags.drain,
       hookTimeoutMs: flags.hookTimeout,
       command: program === undefined ? undefined : { program, args, cwd, env, identity },
       check: async () => {
-        const found = await readKeyspace(parts, program !== undefined);
-        if (found !== undefined) checkServable(found.record);
+        const found = await readKeyspace(parts, program !== undefined, flags);
+        if (found !== undefined) checkServable(found.record, flags);
         return found?.isCreated === true;
       },
       unowned: () => unownedRanges(parts),
       join: (own) => joinSidecar(parts, { ...node, ...own }),
     });
   });
+}
+
+function transferAddressOf({ listen, transferPort = 0 }: SidecarFlags): string {
+  return `${listen.slice(0, listen.lastIndexOf(":"))}:${transferPort}`;
 }
 
 async function run(
@@ -238,7 +244,11 @@ interface FoundKeyspace {
 }
 
 /** Waits for the cluster. Resolves to undefined if the process was asked to stop first. */
-function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeyspace | undefined> {
+function readKeyspace(
+  parts: Parts,
+  mayCreate = false,
+  terms: NewKeyspace = {},
+): Promise<FoundKeyspace | undefined> {
   const { cadastre, routing, signal, start } = parts;
   const name = routing.keyspace;
   return start.register(signal, async (waiting) => {
@@ -258,13 +268,14 @@ function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeyspace | 
       record = await read();
     }
     if (record !== undefined) return { record, isCreated: false };
-    if (!mayCreate) throw missingKeyspace(name);
+    if (!mayCreate) throw missingKeyspace(name, false, terms);
+    const options = keyspaceOptionsOf(name, terms);
     try {
-      const created = await cadastre.ensureKeyspace(name, { data: "none", ...waiting });
+      const created = await cadastre.ensureKeyspace(name, { ...options, ...waiting });
       return { record: created, isCreated: true };
     } catch (error) {
       const isDenied = error instanceof CoordinationError && error.reason === "DENIED";
-      throw isDenied ? missingKeyspace(name, true) : error;
+      throw isDenied ? missingKeyspace(name, true, terms) : error;
     }
   });
 }

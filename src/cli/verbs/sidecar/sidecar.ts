@@ -11,6 +11,8 @@ import {
   parseCount,
   parseHttpAddress,
   parsePath,
+  parsePort,
+  parseReplicas,
   parseTimeMs,
   type SidecarFlags,
   timeOption,
@@ -50,6 +52,12 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
             "--listen 127.0.0.1:8002 --memory keep --upstream 127.0.0.1:3002",
           does: "shard a running service by header",
         },
+        {
+          run:
+            "npx cadastre sidecar c --keyspace visits --key-path /visits/:key " +
+            "--listen 127.0.0.1:8003 --state --data-dir data/c -- python3 visits.py",
+          does: "also keep the service's data, on three nodes",
+        },
       ]);
     },
   };
@@ -58,7 +66,7 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
 function addNodeFlags(sidecar: Command): Command {
   const memory =
     "the service caches a key at its first request (lazy), sooner (preloaded), or never (keep); " +
-    "required without --hooks-path";
+    "required without --hooks-path or --state";
   return sidecar
     .option(
       "--upstream <host:port>",
@@ -68,7 +76,21 @@ function addNodeFlags(sidecar: Command): Command {
     .option("--allow-bypass", "accept a service that callers could reach past the sidecar")
     .addOption(new Option("--memory <kind>", memory).choices(MEMORY_KINDS))
     .option("--keep-memory", "the same as --memory keep")
-    .option("--repeatable", "the service records operation ids, so it may get a POST again")
+    .option("--state", "keep replicated state for each key, for the service; needs --data-dir")
+    .option(
+      "--replicas <n>",
+      "with --state: copies in a keyspace that it creates (default: 3)",
+      parseReplicas,
+    )
+    .option(
+      "--transfer-port <port>",
+      "with --state: port for copies (default: a free one)",
+      parsePort,
+    )
+    .option(
+      "--repeatable",
+      "the service may get a POST again: it records operation ids, or has no effects but its state",
+    )
     .option("--advertise <host:port>", "address for others (default: --listen)", parseHttpAddress)
     .option("--data-dir <dir>", "directory for identity and epochs (default: .cadastre-node-ID)")
     .option("--health-path <path>", "the service's health check (default: its port)", parsePath)

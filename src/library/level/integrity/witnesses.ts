@@ -4,7 +4,7 @@
  */
 
 import { type Bounds, checksumIn, nameOfWitness, witnessName } from "../layout.ts";
-import { type Db, openRows, READ_ROWS, type Row, type Rows } from "../opening.ts";
+import { type Db, openRows, READ_ROWS, type Row, type Rows, type Snapshot } from "../opening.ts";
 
 /** A row of release 0.3.0 has no witness. */
 export function isWitnessed(stored: Buffer | undefined, witness: Buffer | undefined): boolean {
@@ -15,10 +15,10 @@ export function isWitnessed(stored: Buffer | undefined, witness: Buffer | undefi
 /** Visits every name that has a value or a witness, in order, until `visit` returns false. */
 export async function visitPairs(
   db: Db,
-  { gte, lt }: Bounds,
+  { gte, lt, snapshot: given }: Bounds & { readonly snapshot?: Snapshot | undefined },
   visit: (name: string, stored: Buffer | undefined, witness: Buffer | undefined) => boolean,
 ): Promise<void> {
-  const snapshot = db.snapshot();
+  const snapshot = given ?? db.snapshot();
   const values = new Cursor(openRows(db, { gte, lt, snapshot }));
   const witnesses = new Cursor(
     openRows(db, { gte: witnessName(gte), lt: witnessName(lt), snapshot }),
@@ -36,7 +36,7 @@ export async function visitPairs(
     }
   } finally {
     await Promise.all([values.close(), witnesses.close()]);
-    await snapshot.close();
+    if (given === undefined) await snapshot.close();
   }
 }
 

@@ -148,8 +148,19 @@ export class WriteFence {
   }
 }
 
+/** Throws to refuse a write as it joins its batch. `synced` is as in `WriteFence.admit`. */
+export function fenceWrite(
+  write: Write,
+  fence: WriteFence | undefined,
+  synced: Promise<unknown>,
+): void {
+  if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
+  checkLocal(write, fence);
+  fence?.admit(write, synced);
+}
+
 /** Throws if the keyspace's ranges change owner without their data (law 57). */
-export function checkLocal({ namespace, writers }: Write, fence: WriteFence | undefined): void {
+function checkLocal({ namespace, writers }: Write, fence: WriteFence | undefined): void {
   const name = keyspaceOf(namespace);
   const { dataKind = "local" } = (writers[0] ?? fence)?.keyspaces?.get(name) ?? {};
   if (dataKind === "local") return;
@@ -163,7 +174,7 @@ export function checkLocal({ namespace, writers }: Write, fence: WriteFence | un
     : new Rejection("INVALID", message);
 }
 
-function keyspaceOf(namespace: string): string {
+export function keyspaceOf(namespace: string): string {
   const floorAt = namespace.indexOf("@");
   return floorAt < 0 ? namespace : namespace.slice(0, floorAt);
 }

@@ -63,6 +63,8 @@ export class Call {
   isRepeat = false;
   /** The caller has chosen the operation id, and so may send it again at any time. */
   isIdChosen = false;
+  /** The key's owner keeps receipts, and runs no write again for which it has none. */
+  hasReceipts = false;
   /** Who sent the request, if it has a key and `isOperation` (http/caller.ts). */
   caller: string | undefined;
   /** Another request with the same operation id was running, so the operation may take effect. */
@@ -115,6 +117,11 @@ export class Call {
     return isIdempotentMethod(this.method);
   }
 
+  /** Whether it may be sent again after it may have run. */
+  get isResendable(): boolean {
+    return this.hasReceipts || this.isIdempotent;
+  }
+
   /** False for a read under an id that only the proxy knows. No other caller can send it again. */
   get isOperation(): boolean {
     return this.isIdChosen || !isReadMethod(this.method);
@@ -132,7 +139,7 @@ export class Call {
 
   get maySend(): boolean {
     if (this.isClosed || this.isDeadly || this.body?.isReplayable === false) return false;
-    return !this.mayHaveRun || (this.isIdempotent && this.#brokenRuns <= REPEATS_MAX);
+    return !this.mayHaveRun || (this.isResendable && this.#brokenRuns <= REPEATS_MAX);
   }
 
   /** Aborts as soon as no further upstream request may be sent. */

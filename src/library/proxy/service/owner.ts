@@ -61,12 +61,13 @@ export class Owner {
     const { key, keyspace, operationId } = claim;
     const scope = routeOf(call);
     const mayRepeat = call.isIdempotent || repeatable;
+    const hasState = this.service.hasState === true;
     let operation: ProxiedOperation | undefined;
     if (operationId !== undefined && call.isOperation) {
       const name = digestOf(`${proxyIndex} ${operationId} ${scope} ${keyToHeader(key)}`);
       const begun = operations.beginProxied(
         { name, caller },
-        { isFromRoutes: call.from === "routes", mayRepeat },
+        { isFromRoutes: call.from === "routes", mayRepeat, hasReceipts: hasState },
       );
       if (!begun.ok) return Promise.resolve(begun);
       operation = begun.value;
@@ -78,11 +79,23 @@ export class Owner {
     const served = path.enter(arrival, { isAbandoned }, (arrivedAtMs) =>
       path.stream(
         claim,
-        { isStreamed: true, readOnly, scope, caller, isSecret, arrivedAtMs, isAbandoned, mayWait },
+        {
+          isStreamed: true,
+          readOnly,
+          scope,
+          caller,
+          isSecret,
+          arrivedAtMs,
+          isAbandoned,
+          mayWait,
+          hasState,
+        },
         async (admitted) => {
-          if (claim.operationAgeMs && !mayRepeat) {
+          const withoutReceipt =
+            claim.operationAgeMs && !mayRepeat ? noReceipt() : operation?.withoutReceipt;
+          if (withoutReceipt !== undefined && !hasState) {
             admitted.finish();
-            return failed(noReceipt());
+            return failed(withoutReceipt);
           }
           if (this.service.isSpoilt?.(call) === true) {
             admitted.finish();
@@ -92,7 +105,8 @@ export class Owner {
           call.ownerId = this.nodeId;
           let endExemption: (() => void) | undefined;
           const onLongPoll = (): void => void (endExemption ??= path.exemptLongPoll(arrival));
-          const options = { admitted, operation, onAccepted: waiter?.onAccepted, onLongPoll };
+          const onAccepted = waiter?.onAccepted;
+          const options = { admitted, operation, withoutReceipt, onAccepted, onLongPoll };
           const outcome = await this.service.send(call, options).outcome;
           endExemption?.();
           return outcome.ok ? outcome : failed(outcome.error.refusal);
@@ -100,7 +114,7 @@ export class Owner {
       ),
     );
     if (operation === undefined) return served;
-    const isOnlyRun = call.from === "routes" && !mayRepeat && !claim.operationAgeMs;
+    const isOnlyRun = call.from === "routes" && !mayRepeat && !hasState && !claim.operationAgeMs;
     return (isOnlyRun ? served.then(vouchForRepeats) : served).finally(() => {
       // A stream that only reads may stay open for ever, and its caller may open it again.
       const isOpen = call.upstream !== undefined && !(call.upstream.isStream && readOnly);

@@ -7,6 +7,8 @@ import type { Call } from "../caller/call.ts";
 import type { UpstreamRequest, UpstreamOptions } from "../upstream-request.ts";
 
 export interface Service {
+  /** It keeps its keys' state in the node's store, with receipts. */
+  readonly hasState?: boolean | undefined;
   /** False: the call must come in again through this node's own address. */
   canTake(call: Call): boolean;
   /** The caller has left, and the service would misread what remains of its request. */

@@ -7,8 +7,8 @@ import { isAddress } from "../../request/claim.ts";
 import { endpointOf } from "../../http-client/endpoint.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
 import type { Call } from "../caller/call.ts";
-import { contextHeaders, requestHeaders } from "../headers.ts";
-import { HttpUpstreamRequest } from "../http-upstream-request.ts";
+import { type AddedHeaders, contextHeaders, requestHeaders } from "../headers.ts";
+import { type HttpUpstreamOptions, HttpUpstreamRequest } from "../http-upstream-request.ts";
 import type { UpstreamOptions } from "../upstream-request.ts";
 import type { ProxyOptions } from "../options.ts";
 import { ServicePool } from "./service-pool.ts";
@@ -18,7 +18,7 @@ import type { Service } from "./service.ts";
  * A request on a connection that the service is just closing has an unknown outcome. So we close
  * first: Gunicorn's 2 s are the shortest common default.
  */
-const IDLE_CONNECTION_MS = 1_000;
+export const IDLE_CONNECTION_MS = 1_000;
 
 /** An option of `node.proxy` for the sidecar alone, whose service can restart on another port. */
 export const OWN_SERVICE: unique symbol = Symbol("own service");
@@ -29,6 +29,16 @@ export type SendUpstream = (
   call: Call,
   options: UpstreamOptions,
 ) => ServiceRequest;
+
+/**
+ * Makes a request that has steps of its own, and calls `send` when it is ready to go. undefined:
+ * this is an ordinary request.
+ */
+export type StartRequest = (
+  call: Call,
+  options: HttpUpstreamOptions,
+  send: (request: ServiceRequest, added: AddedHeaders) => void,
+) => ServiceRequest | undefined;
 
 export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Service }): Service {
   const { upstream, [OWN_SERVICE]: own } = options;
@@ -44,23 +54,36 @@ export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Servic
 
 export function upstreamSender(
   listeners: Pick<ProxyOptions, "onUpstreamError" | "onUpstreamResponse">,
+  start?: StartRequest,
 ): SendUpstream {
   const { onUpstreamError: onError, onUpstreamResponse: onResponse } = listeners;
   const pool = new ServicePool({ idleMs: IDLE_CONNECTION_MS });
-  return (address, call, { admitted, onAccepted, onLongPoll, operation }) => {
+  return (address, call, { admitted, onAccepted, onLongPoll, operation, withoutReceipt }) => {
     const endpoint = endpointOf(address);
     if (endpoint === undefined) throw new TypeError(`the service's address is ${address}`);
-    const headers = requestHeaders(
-      call.request,
-      Object.assign(admitted ? contextHeaders(admitted.contexts[0]) : {}, traceHeaders()),
-      call.socket !== undefined,
+    const ours = Object.assign(
+      admitted ? contextHeaders(admitted.contexts[0]) : {},
+      traceHeaders(),
     );
-    const options = { admitted, onAccepted, onError, onLongPoll, onResponse, operation };
-    return new ServiceRequest(call, options).send(pool, endpoint, headers);
+    const send = (request: ServiceRequest, added?: AddedHeaders): ServiceRequest => {
+      const isWebSocket = call.socket !== undefined;
+      const headers = requestHeaders(call.request, Object.assign(ours, added), isWebSocket);
+      return request.send(pool, endpoint, headers);
+    };
+    const options = {
+      admitted,
+      onAccepted,
+      onError,
+      onLongPoll,
+      onResponse,
+      operation,
+      withoutReceipt,
+    };
+    return start?.(call, options, send) ?? send(new ServiceRequest(call, options));
   };
 }
 
-class ServiceRequest extends HttpUpstreamRequest {
+export class ServiceRequest extends HttpUpstreamRequest {
   /** The upstream request's place in its sender's list, which it leaves when it ends. */
   link: Link | undefined;
 

@@ -1,5 +1,5 @@
 /**
- * The turns of the ready store's keys (law 56, decision 0129). A request that may write takes its
+ * The turns of keys, for the ready store and for state (law 56, decision 0129). A request that may write takes its
  * keys' turns at its first read, and keeps each until its write is queued or its handler ends. All
  * other writes to those keys wait meanwhile, so none comes between the read and the write.
  *
@@ -7,10 +7,10 @@
  */
 
 import { hasOpenCall } from "../request/call-chain.ts";
-import { lostLease } from "../node/moving/write-fence.ts";
-import { describeKey } from "../node/node-queue.ts";
+import { lostLease } from "./moving/write-fence.ts";
+import { describeKey } from "./node-queue.ts";
 import { Rejection } from "../request/context.ts";
-import type { Writer } from "../node/writer.ts";
+import type { Writer } from "./writer.ts";
 import type { RunningHandler } from "../request/running-handler.ts";
 
 /** So often a waiting request checks its lease, its caller, and whether it is in a cycle. */
@@ -27,12 +27,24 @@ interface Party {
   readonly wakers: Set<() => void>;
 }
 
+export interface TurnRules {
+  /** A nested run that its parent awaits shares the parent's turn. Otherwise it is a cycle. */
+  readonly isShared: boolean;
+  /** The remedy for a cycle. */
+  readonly advice: string;
+}
+
 export class Turns {
+  readonly #rules: TurnRules;
   /** By the name of the key's row. The first in a line has the turn. */
   readonly #lines = new Map<string, Party[]>();
   readonly #parties = new WeakMap<Writer, Party>();
   /** The waiting parties that a handler with a turn awaits. Only they can close a cycle. */
   readonly #awaited = new Set<Party>();
+
+  constructor(rules: TurnRules) {
+    this.#rules = rules;
+  }
 
   get isEmpty(): boolean {
     return this.#lines.size === 0;
@@ -93,7 +105,7 @@ export class Turns {
    * request that a holder awaits goes ahead of those that hold nobody up, if it has one key.
    */
   #join(party: Party, names: readonly string[]): void {
-    const isNested = handlerOf(party)?.setting.parent !== undefined;
+    const isNested = this.#rules.isShared && handlerOf(party)?.setting.parent !== undefined;
     const isUrgent = isAwaited(party) && names.length === 1 && party.names.size === 0;
     for (const name of names) {
       if (party.names.has(name)) continue;
@@ -170,7 +182,7 @@ export class Turns {
     if (isAwaited(party) && this.#isInCycle(party, holders)) {
       const message =
         `the calls form a cycle: a handler that has read ${describeKey(key, writer)} awaits ` +
-        "this write to it; make the call before store.get, or write both keys with one node.runAll";
+        `this write to it; ${this.#rules.advice}`;
       return new Rejection("INVALID", message, { metadata: { cause: "cycle" } });
     }
     const isStuck = waitedMs >= PARENT_WAIT_MS_MAX && holders.some((one) => isBelow(party, one));

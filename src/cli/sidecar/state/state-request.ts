@@ -1,0 +1,266 @@
+/**
+ * A request to a service whose keys have state (law 60). It takes the steps of request-path.ts:
+ *
+ *   1. wait for the key's turn, or take a snapshot, and read the key's version;
+ *   2. answer from a receipt, or send the request with a URL for the state;
+ *   3. if the service has changed the state, buffer its response and commit both;
+ *   4. wait until the range's in-sync copies have what the response depends on;
+ *   5. pass the response on, as any other, with a check of the lease before each write.
+ */
+
+import { createHash } from "node:crypto";
+import type { BodySink } from "../../../library/http-client/types.ts";
+import type { ResponseHead } from "../../../library/http-client/response-head.ts";
+import { isBoundToBody } from "../../../library/http/answer.ts";
+import type { NodeState } from "../../../library/join/storage-node.ts";
+import { nameOf } from "../../../library/node/admitter.ts";
+import type { RunningRequest } from "../../../library/node/life/running-requests.ts";
+import { runWithReceipt } from "../../../library/node/moving/receipts.ts";
+import { keysReadBy } from "../../../library/node/moving/store-reads.ts";
+import { ALARM_RUN_MS_MAX } from "../../../library/node/state/alarms.ts";
+import type { OpenState } from "../../../library/node/state/states.ts";
+import type { Call } from "../../../library/proxy/caller/call.ts";
+import type { AddedHeaders } from "../../../library/proxy/headers.ts";
+import type { HttpUpstreamOptions } from "../../../library/proxy/http-upstream-request.ts";
+import { ServiceRequest } from "../../../library/proxy/service/upstream.ts";
+import { Rejection } from "../../../library/request/context.ts";
+import { toError } from "../../../library/request/errors.ts";
+import { digestOfParts, otherBody } from "../../../library/request/operation.ts";
+import { RunningHandler } from "../../../library/request/running-handler.ts";
+import { Grant, type StatePort } from "./state-port.ts";
+import {
+  fromStored,
+  type StoredResponse,
+  toStored,
+  uncommitted,
+  type WholeResponse,
+} from "./stored-response.ts";
+
+const RESPONSE_BYTES_MAX = 1024 * 1024;
+/** So much of a streamed response is read while it waits for the copies. */
+const HELD_BYTES_MAX = 64 * 1024;
+/** The request then goes back to its proxy, which gives an owner 5 s to take a write. */
+const TURN_WAIT_MS = 3_000;
+const TOO_LARGE = "the service's response to a change exceeds 1 MiB; answer with less";
+
+export interface StateRequestParts extends NodeState {
+  readonly port: StatePort;
+  readonly admitted: RunningRequest;
+}
+
+/** What the service has sent of its response, while that is held back. */
+interface Held {
+  readonly head: ResponseHead;
+  readonly chunks: Buffer[];
+  bytes: number;
+  /** Set when the response is complete. */
+  trailers?: readonly string[];
+  /** It is read to its end, to be committed. */
+  readonly isBuffered: boolean;
+}
+
+export class StateRequest extends ServiceRequest {
+  readonly #parts: StateRequestParts;
+  readonly #options: HttpUpstreamOptions;
+  #grant: Grant | undefined;
+  #held: Held | undefined;
+  /** Takes the place of the service's response. */
+  #own: WholeResponse | undefined;
+  #bodyDigest: string | undefined;
+  /** Ends the present wait for the service or for the request's body. */
+  #resume: (() => void) | undefined;
+
+  constructor(call: Call, options: HttpUpstreamOptions, parts: StateRequestParts) {
+    // A response from a receipt says nothing of the service's health.
+    super(call, { ...options, onResponse: undefined });
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /** `send` sends this request with the added headers, when its turn has come. */
+  start(send: (added: AddedHeaders) => void): this {
+    this.#serve(send).catch((error: unknown) => this.#onFailure(error));
+    return this;
+  }
+
+  override look(): void {
+    super.look();
+    const hasTurn =
+      this.#resume !== undefined && this.#parts.admitted.contexts[0].readOnly !== true;
+    if (hasTurn && this.ageMs > ALARM_RUN_MS_MAX)
+      this.cut(`the request has had its key's turn for ${ALARM_RUN_MS_MAX / 1_000} s`);
+  }
+
+  override onSending(sink: BodySink | undefined): void {
+    super.onSending(sink && this.#isBoundToBody ? this.#digesting(sink) : sink);
+  }
+
+  override onResponse(head: ResponseHead): void {
+    this.#options.onResponse?.();
+    const grant = this.#grant;
+    if (grant === undefined) return;
+    this.#parts.port.end(grant);
+    this.endPoll();
+    const { failure, open } = grant;
+    const isBuffered = failure === undefined && open.isChanged && head.statusCode < 500;
+    this.#held = { head, chunks: [], bytes: 0, isBuffered };
+    if (failure !== undefined && head.statusCode < 400) this.#replace("stateCall", failure);
+    else if (!isBuffered) this.#resume?.();
+  }
+
+  override onData(chunk: Buffer): boolean {
+    const held = this.#held;
+    if (held === undefined) return super.onData(chunk);
+    held.chunks.push(chunk);
+    held.bytes += chunk.length;
+    if (!held.isBuffered) return held.bytes < HELD_BYTES_MAX;
+    if (held.bytes > RESPONSE_BYTES_MAX) this.#replace("responseSize", TOO_LARGE);
+    return true;
+  }
+
+  override onEnd(last: Buffer | undefined, rawTrailers: readonly string[]): void {
+    const held = this.#held;
+    if (held === undefined) return super.onEnd(last, rawTrailers);
+    if (last !== undefined) this.onData(last);
+    held.trailers = rawTrailers;
+    this.#resume?.();
+  }
+
+  protected override abort(): void {
+    super.abort();
+    if (this.#grant !== undefined) this.#parts.port.end(this.#grant);
+    this.#resume?.();
+  }
+
+  async #serve(send: (added: AddedHeaders) => void): Promise<void> {
+    const { admitted, mover, states, timers } = this.#parts;
+    const { contexts } = admitted;
+    const [context] = contexts;
+    const isWrite = context.readOnly !== true;
+    const isWanted = (): boolean => !this.isOver && this.ageMs < TURN_WAIT_MS;
+    const running = new RunningHandler(contexts, {
+      timers,
+      chain: "",
+      parent: undefined,
+      isWanted,
+    });
+    admitted.handler = running;
+    const open = states.open(context, admitted);
+    const operation = isWrite ? nameOf(context, context.route ?? "", [context.key]) : undefined;
+    // The turn comes first, because an earlier attempt may still be committing its receipt.
+    const handle = async (): Promise<void> => {
+      const version = await open.version();
+      const run = (): Promise<void> => this.#exchange(open, version, send);
+      await runWithReceipt(mover, operation, contexts, run, (result) => this.#replay(result));
+    };
+    await running.run(handle).finally(() => open.close());
+    if (this.isOver) return;
+    if (await mover.replicate([context.fenceToken], isWrite, keysReadBy(running))) this.#release();
+    else this.cut("the range's replicas have not confirmed the request");
+  }
+
+  async #exchange(
+    open: OpenState,
+    version: string,
+    send: (added: AddedHeaders) => void,
+  ): Promise<void> {
+    const { withoutReceipt: refusal } = this.#options;
+    if (refusal !== undefined) throw new Rejection(refusal.reason, refusal.message, refusal);
+    if (!this.mayWrite()) return;
+    const grant = (this.#grant = new Grant(open));
+    // The time for connecting begins now.
+    this.ageMs = 0;
+    await this.#wait(() => send(this.#parts.port.begin(grant, version)));
+    const held = this.#held;
+    if (this.isOver || this.#own !== undefined || held?.isBuffered !== true) return;
+    const body = Buffer.concat(held.chunks);
+    try {
+      await open.commit(toStored({ head: held.head, body }, this.#bodyDigest));
+    } catch (error) {
+      if (!(error instanceof Rejection) || error.refusal.reason !== "INVALID") throw error;
+      this.#replace("stateSize", error.message);
+    }
+  }
+
+  async #replay(result: unknown): Promise<void> {
+    const first = (result as Partial<StoredResponse> | undefined)?.bodyDigest;
+    // From here on, no error may say that the operation was not applied.
+    this.isReached = true;
+    if (first !== undefined && this.#isBoundToBody && this.mayWrite()) {
+      await this.#wait(() => this.#digestBody());
+      const { message, metadata, reason } = otherBody();
+      if (this.#bodyDigest !== first) throw new Rejection(reason, message, { metadata });
+    }
+    this.#own = fromStored(result);
+  }
+
+  get #isBoundToBody(): boolean {
+    const { isIdChosen, request } = this.call;
+    return isIdChosen && isBoundToBody(request, this.#parts.admitted.contexts[0].operationId);
+  }
+
+  #digestBody(): void {
+    const end = (): void => this.#resume?.();
+    const sink = this.#digesting({ needsDrain: false, onDrain: undefined, write: () => {}, end });
+    if (this.call.body === undefined) return sink.end();
+    this.call.body.sendTo(sink, () => this.mayWrite());
+    this.accept();
+  }
+
+  #digesting(sink: BodySink): BodySink {
+    const sha256 = createHash("sha256");
+    return {
+      get needsDrain(): boolean {
+        return sink.needsDrain;
+      },
+      set onDrain(listener: BodySink["onDrain"]) {
+        sink.onDrain = listener;
+      },
+      write: (chunk) => {
+        sha256.update(chunk);
+        sink.write(chunk);
+      },
+      end: () => {
+        this.#bodyDigest = digestOfParts(sha256);
+        sink.end();
+      },
+    };
+  }
+
+  async #wait(begin: () => void): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#resume = resolve;
+      begin();
+    });
+    this.#resume = undefined;
+  }
+
+  #replace(cause: string, why: string): void {
+    this.#own = uncommitted(cause, why);
+    this.abort();
+  }
+
+  #release(): void {
+    const held = this.#held;
+    this.#held = undefined;
+    if (!this.mayWrite()) return;
+    if (this.#own !== undefined) {
+      super.onResponse(this.#own.head);
+      super.onEnd(this.#own.body, []);
+    } else if (held !== undefined) {
+      super.onResponse(held.head);
+      const last = held.trailers && held.chunks.pop();
+      const hasRoom = held.chunks.map((chunk) => super.onData(chunk)).every(Boolean);
+      if (held.trailers !== undefined) super.onEnd(last, held.trailers);
+      else if (hasRoom) this.exchange?.resume();
+    }
+  }
+
+  #onFailure(error: unknown): void {
+    if (this.isOver) return;
+    if (error instanceof Rejection && (!this.isReached || error.refusal.reason === "EXPIRED_ID"))
+      return this.fail({ refusal: error.refusal, isAnswered: true });
+    this.#parts.mover.suspectStore();
+    this.cut(toError(error).message);
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * A node's alarms (law 60). An alarm is a request that the owner makes itself. It takes the key's
+ * turn, checks that the stored alarm is still the same, and deletes it in the write that commits
+ * the handler's changes. So it runs until one run has committed, and schedule.ts says when.
+ */
+
+import { linkAborts, sleep } from "../../client/wait.ts";
+import type { ParticipantEntry, RangeParticipant } from "../../fence/participant.ts";
+import { namespaceOf } from "../../replication/range-mover.ts";
+import type { StateContext } from "../../request/context.ts";
+import { toError } from "../../request/errors.ts";
+import type { NodeParts } from "../open-node.ts";
+import type { RequestPath } from "../request-path.ts";
+import { type IndexedAlarm, keyOfMark } from "./entries.ts";
+import { type Failing, type RunEnd, Schedule } from "./schedule.ts";
+import type { OpenState, States } from "./states.ts";
+
+/** A run that never ends would keep its key's turn, and one of the places for alarms. */
+export const ALARM_RUN_MS_MAX = 300_000;
+const REPORT_MS = 1_000;
+const ROUTE = "alarm";
+
+/** It has the context of a request for the alarm's key. If it throws, it is run again. */
+export type AlarmHandler = (context: StateContext) => unknown;
+
+/** As `AlarmHandler`, for a sidecar, which needs the key's versions too. */
+export type AlarmRunner = (context: StateContext, open: OpenState) => unknown;
+
+interface Parts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "stopped"> {
+  readonly states: States;
+  readonly path: RequestPath;
+  readonly warn: (error: unknown) => void;
+}
+
+interface Scheduled {
+  readonly keyspace: string;
+  readonly namespace: string;
+  readonly schedule: Schedule;
+  readonly ending: AbortController;
+}
+
+export class Alarms implements RangeParticipant {
+  readonly #parts: Parts;
+  /** By namespace. */
+  readonly #scheduled = new Map<string, Scheduled>();
+  /** The namespaces that have gained a range, while their keyspace's record is being read. */
+  readonly #gained = new Set<string>();
+  #runner: AlarmRunner | undefined;
+  #isReportDue = false;
+  #warnedAtMs = -Infinity;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    parts.states.parts.store.onAlarm = (namespace, before, after) => {
+      const schedule = this.#scheduled.get(namespace)?.schedule;
+      if (before !== undefined && before.version !== after?.version)
+        schedule?.forget(before.version);
+      if (after !== undefined) schedule?.goBack(after.mark, after.amount);
+    };
+    parts.life.failingAlarms = () => [...this.#scheduled.values()].flatMap(this.#report);
+  }
+
+  setRunner(runner: AlarmRunner): void {
+    if (this.#runner !== undefined)
+      throw new TypeError("the node has an alarm handler; use one, and look at context.keyspace");
+    this.#runner = runner;
+  }
+
+  onLease({ range }: ParticipantEntry, lease: string): void {
+    const namespace = namespaceOf(range);
+    if (lease !== "held" || this.#gained.has(namespace)) return;
+    this.#gained.add(namespace);
+    void this.#parts.keyspaces.whenFresh().then(() => {
+      this.#gained.delete(namespace);
+      if (!this.#parts.states.has(range.keyspace)) return;
+      (this.#scheduled.get(namespace) ?? this.#begin(range.keyspace, namespace)).schedule.goBack(
+        "",
+        0,
+      );
+    });
+  }
+
+  onEnded({ range }: ParticipantEntry): void {
+    if (this.#scheduled.get(namespaceOf(range))?.schedule.failing.size) this.#reportSoon();
+  }
+
+  #begin(keyspace: string, namespace: string): Scheduled {
+    const { host, keyspaces, states, stopped, warn } = this.#parts;
+    for (const earlier of this.#scheduled.values()) {
+      if (earlier.keyspace !== keyspace && states.has(earlier.keyspace)) continue;
+      earlier.ending.abort();
+      this.#scheduled.delete(earlier.namespace);
+    }
+    const ending = new AbortController();
+    const link = linkAborts(stopped, ending.signal);
+    const schedule = new Schedule({
+      clock: host.clock,
+      timers: host.timers,
+      wall: states.parts.wall,
+      stopped: link.signal,
+      read: async (from, limit) => {
+        if (keyspaces.get(keyspace)?.isImporting !== true)
+          return states.parts.store.alarms(namespace, from, limit);
+        await keyspaces.refreshLater();
+        return undefined;
+      },
+      isOwn: (alarm) => this.#rangeOf(scheduled, alarm) !== undefined,
+      run: (alarm) => this.#run(scheduled, alarm).catch((error) => ({ error: toError(error) })),
+      onFailing: (failure) => this.#onFailing(keyspace, failure),
+    });
+    const scheduled: Scheduled = { keyspace, namespace, schedule, ending };
+    this.#scheduled.set(namespace, scheduled);
+    void schedule
+      .run()
+      .catch(warn)
+      .then(() => link.release());
+    return scheduled;
+  }
+
+  #rangeOf(of: Scheduled, { mark }: IndexedAlarm): ParticipantEntry["range"] | undefined {
+    const range = this.#parts.life.ranges.at(of.keyspace, keyOfMark(mark).position)?.range;
+    return range !== undefined && namespaceOf(range) === of.namespace ? range : undefined;
+  }
+
+  async #run(of: Scheduled, alarm: IndexedAlarm): Promise<RunEnd> {
+    const { life, path } = this.#parts;
+    const { keyspace } = of;
+    const { key, position } = keyOfMark(alarm.mark);
+    const range = this.#rangeOf(of, alarm);
+    if (range === undefined) return "over";
+    if (!life.owns(keyspace, position)) return "unready";
+    const claim = { keyspace, key, epoch: range.epoch, operationId: undefined };
+    let error: Error | undefined;
+    const onThrown = (thrown: unknown): void => void (error = toError(thrown));
+    const result = await path.enter({ claim }, {}, (arrivedAtMs) =>
+      path.run(
+        [claim],
+        ([context], _, open) => open && this.#fire(alarm, context, open, onThrown),
+        {
+          scope: ROUTE,
+          arrivedAtMs,
+          // Nothing says any more where the key once came from (law 58).
+          isSecret: () => true,
+        },
+      ),
+    );
+    if (result.ok) return "over";
+    if (result.error.reason === "INVALID") error ??= new Error(result.error.message);
+    return error !== undefined && life.owns(keyspace, position) ? { error } : "unready";
+  }
+
+  async #fire(
+    { version }: IndexedAlarm,
+    context: StateContext,
+    open: OpenState,
+    onThrown: (thrown: unknown) => void,
+  ): Promise<void> {
+    const draft = open.open();
+    if ((await draft.storedAlarm())?.version !== version) return;
+    draft.setAlarm(undefined);
+    // The writes that the handler sends to other keys then have the same ids in every run.
+    Object.assign(context, { operationId: `alarm:${version}` });
+    const late = Promise.withResolvers<never>();
+    const cancel = this.#parts.host.timers.after(ALARM_RUN_MS_MAX, () =>
+      late.reject(new Error(`the alarm's handler has not ended in ${ALARM_RUN_MS_MAX / 1_000} s`)),
+    );
+    try {
+      const runner = this.#runner;
+      if (runner === undefined) throw new Error("the node has no alarm handler; call node.alarm");
+      // Unlike `limited`, a race keeps the async stack in which call-chain.ts finds the handler.
+      await Promise.race([runner(context, open), late.promise]);
+    } catch (thrown) {
+      onThrown(thrown);
+      throw thrown;
+    } finally {
+      cancel();
+    }
+  }
+
+  readonly #report = (of: Scheduled): ReturnType<NodeParts["life"]["failingAlarms"]> => {
+    const own = [...of.schedule.failing.values()].filter((one) => this.#rangeOf(of, one.alarm));
+    if (own.length === 0) return [];
+    const { attempts, delayMs, error } = own.reduce((a, b) => (b.attempts > a.attempts ? b : a));
+    return [{ keyspace: of.keyspace, count: own.length, attempts, delayMs, why: error.message }];
+  };
+
+  #onFailing(keyspace: string, failure: Failing | undefined): void {
+    const { host, warn } = this.#parts;
+    this.#reportSoon();
+    if (failure === undefined || host.clock.nowMs() - this.#warnedAtMs < REPORT_MS) return;
+    this.#warnedAtMs = host.clock.nowMs();
+    const { delayMs, error: cause } = failure;
+    const what = `an alarm in keyspace ${keyspace} has failed, and runs again in ${delayMs / 1_000} s`;
+    warn(new Error(`${what}: ${cause.message}`, { cause }));
+  }
+
+  #reportSoon(): void {
+    const { host, life, stopped } = this.#parts;
+    if (this.#isReportDue) return;
+    this.#isReportDue = true;
+    void sleep(host.timers, REPORT_MS, stopped).then(() => {
+      this.#isReportDue = false;
+      life.reportNow();
+    });
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * The stored form of a key's state (decision 0148). Every entry's key begins with the position, the
+ * key's length in two bytes, and the key. A tag follows:
+ *
+ *   0x00             the head: the size of all rows in six bytes, then the version
+ *   0x01, a name     a row: its value
+ *   0xff, "alarm"    the alarm: its time in six bytes, then the version that has set it
+ *
+ * UTF-8 never has the byte 0xff, so a store knows an alarm by the end of its key alone.
+ */
+
+import type { Bytes } from "../../../common/base/bytes.ts";
+import type { RequestContext } from "../../request/context.ts";
+
+const POSITION_BYTES = 8;
+const KEY_AT = POSITION_BYTES + 2;
+const NUMBER_BYTES = 6;
+const HEAD_TAG = Buffer.of(0);
+const ROW_TAG = Buffer.of(1);
+const ALARM_TAG = Buffer.from("\xffalarm", "latin1");
+
+/** How the key of an alarm's entry ends, in hex. */
+export const ALARM_ENDING: string = ALARM_TAG.toString("hex");
+
+/** The value of a head or of an alarm. */
+export interface Stamp {
+  /** Bytes in a head, and a time in an alarm. */
+  readonly amount: number;
+  readonly version: string;
+}
+
+/** An alarm as a store's index has it. */
+export interface IndexedAlarm extends Stamp {
+  /** Its place in the index: its time and then its entry's key, both in hex. */
+  readonly mark: string;
+}
+
+/** The keys of one key's entries. */
+export class StateKeys {
+  readonly head: Buffer;
+  readonly #prefix: Buffer;
+
+  constructor({ keyBytes, position }: Pick<RequestContext, "keyBytes" | "position">) {
+    const length = Uint8Array.of(keyBytes.length >> 8, keyBytes.length);
+    this.head = Buffer.concat([position, length, keyBytes, HEAD_TAG]);
+    this.#prefix = this.head.subarray(0, -HEAD_TAG.length);
+  }
+
+  get alarm(): Buffer {
+    return Buffer.concat([this.#prefix, ALARM_TAG]);
+  }
+
+  row(name: string): Buffer {
+    return Buffer.concat([this.#prefix, ROW_TAG, Buffer.from(name)]);
+  }
+
+  nameOf(rowKey: Bytes): string {
+    return Buffer.from(rowKey.subarray(this.#prefix.length + ROW_TAG.length)).toString();
+  }
+}
+
+export function stampToValue({ amount, version }: Stamp): Buffer {
+  const value = Buffer.allocUnsafe(NUMBER_BYTES + version.length);
+  value.writeUIntBE(amount, 0, NUMBER_BYTES);
+  value.write(version, NUMBER_BYTES, "latin1");
+  return value;
+}
+
+export function valueToStamp(value: Buffer | undefined): Stamp | undefined {
+  if (value === undefined || value.length <= NUMBER_BYTES) return undefined;
+  const version = value.toString("latin1", NUMBER_BYTES);
+  return { amount: value.readUIntBE(0, NUMBER_BYTES), version };
+}
+
+/** What the index has for an entry whose key, in hex, has the `ALARM_ENDING`. */
+export function indexed(hexKey: string, value: Buffer | undefined): IndexedAlarm | undefined {
+  const stamp = valueToStamp(value);
+  const time = stamp?.amount.toString(16).padStart(2 * NUMBER_BYTES, "0");
+  return stamp && { ...stamp, mark: time + hexKey };
+}
+
+/** The key whose alarm has this place in the index. */
+export function keyOfMark(mark: string): { readonly key: Bytes; readonly position: Bytes } {
+  const stored = Buffer.from(mark.slice(2 * NUMBER_BYTES, -ALARM_ENDING.length), "hex");
+  return { key: stored.subarray(KEY_AT), position: stored.subarray(0, POSITION_BYTES) };
+}

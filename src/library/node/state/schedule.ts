@@ -1,0 +1,178 @@
+/**
+ * When the alarms of one keyspace run on this node. A cursor follows the store's index up to the
+ * present, so only alarms that are due are ever read. The cursor goes back when the node gains a
+ * range, when an alarm appears behind it, and for alarms that could not be started.
+ */
+
+import type { Clock, Timers } from "../../client/ports.ts";
+import { Waker } from "../../client/wait.ts";
+import type { WallClock } from "../../host/host.ts";
+import type { IndexedAlarm } from "./entries.ts";
+
+const PAGE_ALARMS = 256;
+const RUNNING_MAX = 64;
+/** Further failing alarms are found by reading the index again. */
+export const FAILING_MAX = 10_000;
+const RETRY_MS = { first: 1_000, max: 60_000 };
+const UNREADY_MS = 250;
+/** The wall clock may jump, which no timer notices. */
+const LOOK_MS = 5_000;
+/** Passes over alarms that cannot start take at most a fifth of the time. */
+const REST_FACTOR = 4;
+
+/** "over": it has committed, was replaced, or is not this node's. "unready": it could not start. */
+export type RunEnd = "over" | "unready" | { readonly error: Error };
+
+export interface Failing {
+  readonly alarm: IndexedAlarm;
+  readonly attempts: number;
+  readonly delayMs: number;
+  readonly error: Error;
+  dueMs: number;
+}
+
+export interface ScheduleParts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly wall: WallClock;
+  readonly stopped: AbortSignal;
+  /** undefined: no alarm may run now. */
+  read(from: string, limit: number): Promise<readonly IndexedAlarm[] | undefined>;
+  isOwn(alarm: IndexedAlarm): boolean;
+  /** It never rejects. */
+  run(alarm: IndexedAlarm): Promise<RunEnd>;
+  /** `failing` has changed, through this failure if there is one. */
+  onFailing(failure: Failing | undefined): void;
+}
+
+export class Schedule {
+  /** By the alarm's version, as is `#running`. */
+  readonly failing: Map<string, Failing> = new Map();
+  readonly #parts: ScheduleParts;
+  readonly #running = new Set<string>();
+  readonly #waker = new Waker();
+  readonly #room = new Waker();
+  #cursor = "";
+  /** Where the cursor goes back to before the next read. */
+  #rewind: string | undefined;
+  /** By the wall clock: no alarm at or after the cursor is due sooner. */
+  #nextAtMs = 0;
+  /** The first alarm that was passed over, and when to go back to it. */
+  #passed: { readonly mark: string; readonly dueMs: number } | undefined;
+  #retryMs = Infinity;
+  #passStartMs: number | undefined;
+
+  constructor(parts: ScheduleParts) {
+    this.#parts = parts;
+  }
+
+  /** Reads again from the mark, once the wall clock has reached `atMs`. */
+  goBack(mark: string, atMs: number): void {
+    if (this.#rewind === undefined || mark < this.#rewind) this.#rewind = mark;
+    if (atMs >= this.#nextAtMs) return;
+    this.#nextAtMs = atMs;
+    this.#waker.wake();
+  }
+
+  forget(version: string): void {
+    if (this.failing.delete(version)) this.#parts.onFailing(undefined);
+  }
+
+  /** Runs until the signal. */
+  async run(): Promise<void> {
+    const { clock, stopped, timers, wall } = this.#parts;
+    while (!stopped.aborted) {
+      if (this.#retryMs <= clock.nowMs()) await this.#retry();
+      if (this.#nextAtMs <= wall.nowMs()) await this.#step();
+      const passed = this.#passed;
+      const alarmMs = this.#nextAtMs - wall.nowMs();
+      if (passed !== undefined && passed.dueMs <= clock.nowMs() && alarmMs > 0) {
+        this.#passed = undefined;
+        this.goBack(passed.mark, 0);
+      }
+      const ownMs = Math.min(this.#retryMs, this.#passed?.dueMs ?? Infinity) - clock.nowMs();
+      const waitMs = Math.max(0, Math.min(alarmMs, ownMs));
+      const limitMs = waitMs === Infinity ? undefined : Math.ceil(Math.min(waitMs, LOOK_MS));
+      if (limitMs === 0) await new Promise<void>((resolve) => timers.afterReading(resolve));
+      else await this.#waker.pause(timers, limitMs, stopped);
+    }
+  }
+
+  /** Starts the due alarms of one page. */
+  async #step(): Promise<void> {
+    const { clock, isOwn, read, wall } = this.#parts;
+    if (this.#rewind !== undefined && this.#rewind < this.#cursor) this.#cursor = this.#rewind;
+    this.#rewind = undefined;
+    this.#nextAtMs = Infinity;
+    this.#passStartMs ??= clock.nowMs();
+    // The node reports a store that fails.
+    const page = await read(this.#cursor, PAGE_ALARMS).catch(() => undefined);
+    if (page === undefined) this.#passOver(this.#cursor, UNREADY_MS);
+    let nextAtMs = page?.length === PAGE_ALARMS ? 0 : Infinity;
+    for (const alarm of page ?? []) {
+      if (alarm.amount > wall.nowMs()) {
+        nextAtMs = alarm.amount;
+        break;
+      }
+      this.#cursor = `${alarm.mark}\0`;
+      if (isOwn(alarm) && !this.failing.has(alarm.version)) await this.#start(alarm);
+    }
+    this.#nextAtMs = Math.min(this.#nextAtMs, nextAtMs);
+    if (nextAtMs > 0) this.#passStartMs = undefined;
+  }
+
+  async #retry(): Promise<void> {
+    const nowMs = this.#parts.clock.nowMs();
+    const all = [...this.failing.values()];
+    const due = all.filter(({ dueMs }) => dueMs <= nowMs).slice(0, PAGE_ALARMS);
+    for (const one of due) one.dueMs = Infinity;
+    this.#retryMs = all.reduce((first, { dueMs }) => Math.min(first, dueMs), Infinity);
+    for (const { alarm } of due) await this.#start(alarm);
+  }
+
+  async #start(alarm: IndexedAlarm): Promise<void> {
+    const { run, stopped, timers } = this.#parts;
+    while (this.#running.size >= RUNNING_MAX && !stopped.aborted)
+      await this.#room.pause(timers, undefined, stopped);
+    if (stopped.aborted) return;
+    // The running attempt may be under a lease that has ended since.
+    if (this.#running.has(alarm.version)) return this.#passOver(alarm.mark, UNREADY_MS);
+    this.#running.add(alarm.version);
+    void run(alarm).then((end) => {
+      this.#running.delete(alarm.version);
+      this.#room.wake();
+      this.#onEnd(alarm, end);
+    });
+  }
+
+  #onEnd(alarm: IndexedAlarm, end: RunEnd): void {
+    const { clock, onFailing } = this.#parts;
+    if (end === "over") return this.forget(alarm.version);
+    let known = this.failing.get(alarm.version);
+    if (end !== "unready") {
+      const attempts = (known?.attempts ?? 0) + 1;
+      const delayMs = Math.min(RETRY_MS.first * 2 ** (attempts - 1), RETRY_MS.max);
+      const hasRoom = known !== undefined || this.failing.size < FAILING_MAX;
+      if (!hasRoom) return this.#passOver(alarm.mark, RETRY_MS.max);
+      known = { alarm, attempts, delayMs, error: end.error, dueMs: 0 };
+      this.failing.set(alarm.version, known);
+      onFailing(known);
+    }
+    if (known === undefined) return this.#passOver(alarm.mark, UNREADY_MS);
+    known.dueMs = clock.nowMs() + known.delayMs;
+    this.#retryMs = Math.min(this.#retryMs, known.dueMs);
+    this.#waker.wake();
+  }
+
+  #passOver(mark: string, delayMs: number): void {
+    const nowMs = this.#parts.clock.nowMs();
+    const restMs = Math.min(REST_FACTOR * (nowMs - (this.#passStartMs ?? nowMs)), RETRY_MS.max);
+    const dueMs = nowMs + Math.max(delayMs, restMs);
+    const first = this.#passed ?? { mark, dueMs };
+    this.#passed = {
+      mark: mark < first.mark ? mark : first.mark,
+      dueMs: Math.min(dueMs, first.dueMs),
+    };
+    this.#waker.wake();
+  }
+}
