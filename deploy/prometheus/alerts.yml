@@ -249,6 +249,20 @@ groups:
         annotations:
           summary: "Storage node {{ $labels.subject }} cannot save the state of its ranges."
           runbook: docs/operate/runbook.md#cadastreflushfails
+      - alert: CadastreAlarmsFail
+        expr: max by (job, subject) (cadastre_problems{kind="alarmsFail"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Alarms keep failing on storage node {{ $labels.subject }}."
+          runbook: docs/operate/runbook.md#cadastrealarmsfail
+      - alert: CadastreImportUnfinished
+        expr: max by (job, subject) (cadastre_problems{kind="importUnfinished"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyspace {{ $labels.subject }} serves nothing until its import has finished."
+          runbook: docs/operate/runbook.md#cadastreimportunfinished
       - alert: CadastreNodesCrashing
         expr: max by (job, kind, subject) (cadastre_problems{kind=~"releaseSuspect|rangeSuspect|nodeCrashing"})
         for: 1m

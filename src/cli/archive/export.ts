@@ -4,6 +4,7 @@
  */
 
 import type { Span } from "../../common/base/span.ts";
+import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import { bytesOf, type Entry } from "../../library/replication/range-mover.ts";
 import { type FileFacts, readEntries, writeEntries } from "./blocks.ts";
 import { byStartKey, type Manifest, type Part, partFile, writeManifest } from "./manifest.ts";
@@ -21,6 +22,7 @@ export interface ExportTerms {
 export async function exportData(context: ArchiveContext, terms: ExportTerms): Promise<Manifest> {
   const { client, folder, keyspace, onProgress, stopped } = context;
   const owners = new Owners(context, { mayImport: false });
+  checkNotImporting(keyspace);
   if ((await folder.prepare()).length > 0) {
     throw new ArchiveError("notEmpty", `${folder.name} is not empty`, "give a new or empty folder");
   }
@@ -46,11 +48,12 @@ export async function exportData(context: ArchiveContext, terms: ExportTerms): P
         onBytes(0);
       };
     });
-    await owners.checkKeyspace();
+    checkNotImporting(await owners.checkKeyspace());
     const { hashFunction, kind, name } = keyspace;
     const source = { clusterId: client.clusterId ?? "", keyspace: name, kind, hashFunction };
     const startedAt = terms.startedAt.toISOString();
-    const manifest = { ...source, startedAt, parts: parts.toSorted(byStartKey) };
+    const state = keyspace.hasState === true ? { hasState: true } : undefined;
+    const manifest = { ...source, ...state, startedAt, parts: parts.toSorted(byStartKey) };
     await writeManifest(folder, manifest);
     return manifest;
   } catch (error) {
@@ -58,6 +61,12 @@ export async function exportData(context: ArchiveContext, terms: ExportTerms): P
     checkRunning(stopped);
     throw error;
   }
+}
+
+function checkNotImporting({ isImporting, name }: KeyspaceRecord): void {
+  if (isImporting !== true) return;
+  const message = `keyspace ${name} has an unfinished import, so some of its keys may lack rows`;
+  throw new ArchiveError("mismatch", message, "finish the import first; see `cadastre status`");
 }
 
 interface Reader extends ArchiveContext {

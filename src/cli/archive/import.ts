@@ -1,6 +1,7 @@
 /**
  * The import of an export into a keyspace. The files have each key once, and an owner writes only
- * what is absent. So a batch or the whole import can be repeated, and no state is kept anywhere.
+ * what is absent. So a batch or the whole import can be repeated, and no progress is kept anywhere.
+ * A keyspace with state is marked meanwhile, so that no request or alarm sees a part of a key.
  */
 
 import {
@@ -11,6 +12,7 @@ import {
   EMPTY_BYTES,
 } from "../../common/base/bytes.ts";
 import { spanContains, WHOLE_SPAN } from "../../common/base/span.ts";
+import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import { CoordinationError } from "../../library/client/errors.ts";
 import { sleep } from "../../library/client/wait.ts";
 import { expectReply } from "../../library/replication/exchange.ts";
@@ -46,11 +48,7 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
   const owners = new Owners(context, { mayImport: true });
   const manifest = await readManifest(folder);
   const { parts } = manifest;
-  if (manifest.kind !== keyspace.kind || manifest.hashFunction !== keyspace.hashFunction) {
-    const wanted = formOf(manifest);
-    const message = `keyspace ${keyspace.name} has ${formOf(keyspace)}, the export ${wanted}`;
-    throw new ArchiveError("mismatch", message, `import into a keyspace with ${wanted}`);
-  }
+  checkMatch(manifest, keyspace);
   const counter = (step: "verifying" | "importing"): ((entry: Entry) => void) => {
     const total = totalOf(parts, "bytes");
     let [bytes, toldBytes] = [0, -Infinity];
@@ -64,13 +62,15 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
   const foundEntries = await countPresent(context, owners, parts, terms.id);
   const onVerified = counter("verifying");
   for await (const entry of entriesOf(context, parts)) onVerified(entry);
-  if (foundEntries > 0 && foundEntries === totalOf(parts, "entries")) {
+  const isComplete = foundEntries > 0 && foundEntries === totalOf(parts, "entries");
+  if (isComplete && keyspace.isImporting !== true) {
     const message = `keyspace ${keyspace.name} is not empty: it has all of this export already`;
     throw new ArchiveError("notEmpty", message, "use it as it is, or import into another one");
   }
   terms.onWriting();
+  if (keyspace.hasState === true) await markImporting(context, owners, true);
   const onImported = counter("importing");
-  await inLanes(context, parts, (own) => {
+  await inLanes(context, isComplete ? [] : parts, (own) => {
     const ownOwners = new Owners(own, { mayImport: true });
     return async (part) => {
       for await (const batch of batchesOf(entriesOf(own, [part]))) {
@@ -79,10 +79,36 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
       }
     };
   });
-  await owners.checkKeyspace();
+  if (keyspace.hasState === true) await markImporting(context, owners, false);
+  else await owners.checkKeyspace();
   const missingCopies = await awaitCopies(context, totalOf(parts, "bytes"));
   checkRunning(stopped);
   return { manifest, foundEntries, missingCopies };
+}
+
+function checkMatch(manifest: Manifest, keyspace: KeyspaceRecord): void {
+  const { name } = keyspace;
+  if (manifest.kind !== keyspace.kind || manifest.hashFunction !== keyspace.hashFunction) {
+    const wanted = formOf(manifest);
+    const message = `keyspace ${name} has ${formOf(keyspace)}, the export ${wanted}`;
+    throw new ArchiveError("mismatch", message, `import into a keyspace with ${wanted}`);
+  }
+  const hasState = manifest.hasState === true;
+  if (hasState === (keyspace.hasState === true)) return;
+  const message = hasState
+    ? `the export has state, and keyspace ${name} has none`
+    : `keyspace ${name} has state, and the export has none`;
+  const remedy = `import into a keyspace that was created ${hasState ? "with" : "without"} --state`;
+  throw new ArchiveError("mismatch", message, remedy);
+}
+
+async function markImporting(
+  { client, stopped: signal }: ArchiveContext,
+  owners: Owners,
+  isImporting: boolean,
+): Promise<void> {
+  const { name } = await owners.checkKeyspace();
+  await client.keyspaces.updateKeyspace({ keyspace: name, isImporting }, { signal });
 }
 
 function formOf({ hashFunction, kind }: Pick<Manifest, "kind" | "hashFunction">): string {

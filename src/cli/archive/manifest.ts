@@ -19,6 +19,8 @@ export const MANIFEST = "manifest";
 const FORMAT = "cadastre-data";
 /** Version 1 is that of release 0.4.0. A reader ignores fields that it does not know. */
 const VERSION = 1;
+/** Only for a keyspace with state, so that a reader that would ignore `hasState` refuses it. */
+const STATE_VERSION = 2;
 const BYTES_MAX = 256 * 1024 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 const SUM_LINE_BYTES = 65;
@@ -35,6 +37,8 @@ export interface Manifest {
   readonly keyspace: string;
   readonly kind: string;
   readonly hashFunction: string | undefined;
+  /** The entries are the rows and alarms of a keyspace with state. Absent: false. */
+  readonly hasState?: boolean | undefined;
   /** Every write that was acknowledged by then is in the export. */
   readonly startedAt: string;
   /** In key order. The keys between them had no entries. */
@@ -53,7 +57,8 @@ export async function writeManifest(folder: Folder, manifest: Manifest): Promise
   const parts = manifest.parts.map(({ span: { endKey, startKey }, ...facts }) => {
     return { ...facts, startKey: bytesToHex(startKey), endKey: endKey && bytesToHex(endKey) };
   });
-  const document = { format: FORMAT, version: VERSION, ...manifest, parts };
+  const version = manifest.hasState === true ? STATE_VERSION : VERSION;
+  const document = { format: FORMAT, version, ...manifest, parts };
   const json = utf8ToBytes(`${JSON.stringify(document, undefined, 1)}\n`);
   if (SUM_LINE_BYTES + json.length > BYTES_MAX) {
     throw new ArchiveError("unsupported", "the manifest would exceed 256 MiB", "merge ranges");
@@ -69,19 +74,20 @@ export async function readManifest(folder: Folder): Promise<Manifest> {
   }
   const document = fieldsOf(parse(json.toString()));
   const { clusterId, format, hashFunction, keyspace, kind, startedAt, version } = document;
-  if (format === FORMAT && typeof version === "number" && version > VERSION) {
+  if (format === FORMAT && typeof version === "number" && version > STATE_VERSION) {
     const message = `${folder.name} has an export of format ${version}`;
     throw new ArchiveError("unsupported", message, "use the release that wrote it, or a later one");
   }
   const parts = Array.isArray(document["parts"]) ? document["parts"].map(toPart) : [undefined];
+  const state = document["hasState"] === true ? { hasState: true } : undefined;
   const texts = [clusterId, keyspace, kind, startedAt, hashFunction ?? ""];
   const isSound =
     format === FORMAT &&
-    version === VERSION &&
+    version === (state ? STATE_VERSION : VERSION) &&
     texts.every((one) => typeof one === "string") &&
     parts.every((part, at) => part !== undefined && (at === 0 || follows(parts[at - 1], part)));
   if (!isSound) throw damaged(folder, MANIFEST, "is not the manifest of an export");
-  return { clusterId, keyspace, kind, hashFunction, startedAt, parts } as Manifest;
+  return { clusterId, keyspace, kind, hashFunction, ...state, startedAt, parts } as Manifest;
 }
 
 export function byStartKey(a: Part, b: Part): number {

@@ -18,7 +18,7 @@ import type {
 import { exchange, expectReply } from "../../library/replication/exchange.ts";
 import type { Reply } from "../../library/replication/messages.ts";
 import { messageOf, type Peer } from "../../library/replication/ports.ts";
-import type { Descriptor } from "../../common/wire/api.ts";
+import type { Descriptor, KeyspaceRecord } from "../../common/wire/api.ts";
 import { KEY_BYTES_MAX } from "../../common/wire/limits.ts";
 import { type ArchiveContext, ArchiveError, checkRunning } from "./ports.ts";
 
@@ -135,8 +135,8 @@ export class Owners {
     }
   }
 
-  /** The keyspace's name may have passed to another one. */
-  async checkKeyspace(): Promise<void> {
+  /** The keyspace's name may have passed to another one. Returns its present record. */
+  async checkKeyspace(): Promise<KeyspaceRecord> {
     const { client, keyspace, stopped: signal } = this.#with;
     let pageToken = "";
     do {
@@ -144,8 +144,8 @@ export class Owners {
         { pageToken, skipCounts: true },
         { signal },
       );
-      if (page.keyspaces.some((one) => one.keyspaceId === keyspace.keyspaceId && !one.deleting))
-        return;
+      const found = page.keyspaces.find(({ keyspaceId }) => keyspaceId === keyspace.keyspaceId);
+      if (found !== undefined && !found.deleting) return found;
       pageToken = page.nextPageToken;
     } while (pageToken !== "");
     const message = `keyspace ${keyspace.name} was deleted meanwhile`;
@@ -219,7 +219,7 @@ export class Owners {
     nodeId: string,
   ): ReturnType<ArchiveContext["client"]["cluster"]["issueDataPass"]> {
     const { client, stopped: signal } = this.#with;
-    const request = { group, nodeId, keyspace, mayImport: this.#mayImport };
+    const request = { group, nodeId, keyspace, mayImport: this.#mayImport, knowsState: true };
     return client.cluster.issueDataPass(request, { signal });
   }
 

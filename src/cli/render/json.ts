@@ -111,6 +111,8 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     ...mapSettings(({ byDefault }, name) => keyspace[name] ?? byDefault ?? null),
     splitBytes: String(keyspace.splitBytes ?? 0),
     ...(keyspace.pendingMinInSync ? { pendingMinInSync: keyspace.pendingMinInSync } : {}),
+    hasState: keyspace.hasState === true,
+    isImporting: keyspace.isImporting === true,
     deleting: keyspace.deleting === true,
   };
 }

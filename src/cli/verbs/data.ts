@@ -29,8 +29,8 @@ export function dataCommand(world: VerbWorld): CommandModule {
       const importing = data
         .command("import")
         .description(
-          "Verify an export, and load it into an empty keyspace of the same kind and hash " +
-            "function. After an interruption, run it again.",
+          "Verify an export, and load it into an empty keyspace of the same kind, hash " +
+            "function and --state. After an interruption, run it again.",
         )
         .argument("<keyspace>", "an empty keyspace with local data", parseName)
         .requiredOption("--from <dir>", "the folder of an export")
@@ -39,6 +39,21 @@ export function dataCommand(world: VerbWorld): CommandModule {
           await runImport(world, context, { keyspace, dir: from });
         });
       addExamples(importing, [loading]);
+      const abandoning = data
+        .command("abandon")
+        .description(
+          "Give up an unfinished import into a keyspace with state, so that it serves requests " +
+            "and runs alarms again. What was imported stays, and some keys may lack rows.",
+        )
+        .argument("<keyspace>", "a keyspace with an unfinished import", parseName)
+        .option("--yes", "confirm that it keeps a part of the export")
+        .action(async (keyspace: string, options: { readonly yes?: boolean }) => {
+          const { runAbandon } = await import("./backup/data.ts");
+          await runAbandon(world, context, keyspace, options);
+        });
+      addExamples(abandoning, [
+        { run: "npx cadastre data abandon copy --yes", does: "keep what was imported" },
+      ]);
     },
   };
 }

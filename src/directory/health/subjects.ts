@@ -9,6 +9,7 @@ import type { ProblemKind } from "./problems.ts";
 import { SERVER_SUBJECT } from "./words/phrases.ts";
 
 const NODE_KINDS: ReadonlySet<string> = new Set<ProblemKind>([
+  "alarmsFail",
   "certificateExpiring",
   "copyAwaited",
   "diskLow",

@@ -62,7 +62,9 @@ export interface MoverContext {
   readonly store: RangeMover | SelfReplicatingStore;
   readonly holdings: Holdings;
   readonly epochs: EpochMemory;
-  readonly lineage?: Pick<NodeLineage, "beforeLocalData" | "history" | "mayNeedRecord"> | undefined;
+  readonly lineage?:
+    | Pick<NodeLineage, "beforeLocalData" | "history" | "mayNeedRecord" | "onCopying">
+    | undefined;
   /** undefined: the store replicates by itself. */
   readonly tail: Tail | undefined;
   readonly trails: Trails;

@@ -77,6 +77,8 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["NodeUnready", problem("nodeUnready")],
   ["CopyAwaited", problem("copyAwaited")],
   ["FlushFails", problem("flushFails")],
+  ["AlarmsFail", problem("alarmsFail")],
+  ["ImportUnfinished", problem("importUnfinished")],
   ["NodesCrashing", problem("releaseSuspect")],
   ["NodesCrashing", problem("rangeSuspect")],
   ["NodesCrashing", problem("nodeCrashing")],

@@ -1,4 +1,4 @@
-// `cadastre data export` and `cadastre data import`: connects src/cli/archive to the process, and
+// `cadastre data export | import | abandon`: connects src/cli/archive to the process, and
 // shows its progress and its result.
 import { randomUUID } from "node:crypto";
 import path from "node:path";
@@ -96,6 +96,33 @@ export async function runImport(
       missingCopies: missingCopies ?? null,
     }),
     text: () => lines.join("\n"),
+  });
+}
+
+export function runAbandon(
+  world: VerbWorld,
+  context: CliContext,
+  name: string,
+  { yes = false }: { readonly yes?: boolean },
+): Promise<void> {
+  return withConnection(world, context, async ({ client }, call) => {
+    const abandoned = (await findKeyspace(client, name, call)).isImporting === true;
+    if (abandoned && !yes) {
+      throw new CliError({
+        message: `keyspace ${name} would serve a part of the export, in which keys may lack rows`,
+        remedy: "stop the import and add --yes, or run it again to complete it",
+        exit: EXIT.conflict,
+      });
+    }
+    if (abandoned)
+      await client.keyspaces.updateKeyspace({ keyspace: name, isImporting: false }, call);
+    context.print({
+      json: () => ({ keyspace: name, abandoned }),
+      text: () =>
+        abandoned
+          ? `Gave up the import into keyspace ${name}. It serves what was imported.`
+          : `Keyspace ${name} has no unfinished import; nothing was changed.`,
+    });
   });
 }
 

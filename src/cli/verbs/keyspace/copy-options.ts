@@ -50,7 +50,7 @@ export function unstatedMinimum(): CliError {
 export function dataText(keyspace: KeyspaceRecord): string {
   const { dataKind, minInSync = 1, pendingMinInSync, repairAfterMs, replicas = 1 } = keyspace;
   return [
-    dataKind,
+    keyspace.hasState === true ? `${dataKind} with state` : dataKind,
     ...(replicas > 1 ? [`${replicas} replicas`] : []),
     ...(minInSync > 1 ? [`at least ${minInSync} in sync`] : []),
     ...(pendingMinInSync ? [`at least ${pendingMinInSync} in sync once no copy is missing`] : []),

@@ -64,6 +64,8 @@ function checkExisting(found: KeyspaceRecord, given: GivenOptions): void {
     if (wanted === undefined || wanted === actual) continue;
     throw conflict(`exists with ${flag} ${actual}`, "change the option, or use another name");
   }
+  if (given["state"] === true && found.hasState !== true)
+    throw conflict("exists without --state", "leave the option out, or use another name");
   const wanted = Number(given["minInSync"] ?? 1);
   const isOverruled = found.replicasUpdated === true && (found.replicas ?? 1) < wanted;
   if (minInSync < wanted && !isOverruled) {

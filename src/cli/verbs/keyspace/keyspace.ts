@@ -55,6 +55,7 @@ interface CreateOptions extends PlacementOptions, balancing.Options, copies.Opti
   readonly renew?: number;
   readonly mode: LeaseMode;
   readonly data: DataKind;
+  readonly state?: boolean;
   readonly splitAt?: string;
   readonly splitFile?: string;
   readonly shard?: GroupId;
@@ -138,6 +139,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
         .choices(["none", "shared", "local"])
         .default("local"),
     )
+    .option("--state", "give each key durable rows and an alarm; needs --kind hash")
     .addOption(
       new Option(
         "--split-at <keys>",
@@ -311,6 +313,12 @@ function settingsOf(name: string, options: CreateOptions): Settings {
     const flag = hashFunction === undefined ? "--partitions" : "--hash-function";
     throw usageError(`${flag}: only for hash keyspaces`, "add --kind hash, or leave it out");
   }
+  if (options.state && (kind !== "hash" || hashFunction === "given" || data !== "local")) {
+    throw usageError(
+      "--state: only for hashed keys and local data",
+      "give --kind hash, and neither --hash-function given nor another --data",
+    );
+  }
   balancing.checkPlacement(options, placement?.placement);
   if (options.splitAbove && options.balanceBy !== "load") {
     throw usageError("--split-above: only with balancing by load", "add --balance-by load");
@@ -323,6 +331,7 @@ function settingsOf(name: string, options: CreateOptions): Settings {
     ...chosenSettings(settingsOfFlags(options)),
     ...copies.settingsOf(options, replicas),
     ...(options.shard === undefined ? {} : { shard: options.shard }),
+    ...(options.state && { hasState: true }),
     name,
     kind,
     hashFunction: kind === "hash" ? (hashFunction ?? "xxh64") : undefined,

@@ -53,6 +53,11 @@ export function kindText(keyspace: KeyspaceRecord): string {
   return detail === undefined ? keyspace.kind : `${keyspace.kind}, ${detail}`;
 }
 
+export function stateText({ deleting, isImporting, state }: KeyspaceRecord): string {
+  if (deleting === true) return "deleting";
+  return isImporting === true ? "importing" : state;
+}
+
 function keyspaceRow(keyspace: KeyspaceRecord): string[] {
   return [
     keyspace.name,
@@ -63,7 +68,7 @@ function keyspaceRow(keyspace: KeyspaceRecord): string[] {
     durationToText(keyspace.renewIntervalMs),
     keyspace.leaseMode,
     copies.dataText(keyspace),
-    keyspace.deleting === true ? "deleting" : keyspace.state,
+    stateText(keyspace),
     placementText(keyspace),
   ];
 }

@@ -29,7 +29,7 @@ import { balancingText } from "./balancing-options.ts";
 import { dataText } from "./copy-options.ts";
 import { grantAdvice } from "./next-steps.ts";
 import { placementText } from "./placement-options.ts";
-import { kindText } from "./list.ts";
+import { kindText, stateText } from "./list.ts";
 
 /** Counting the owners reads every range, which takes seconds for this many. */
 export const OWNERS_COUNTED_MAX = 100_000;
@@ -147,7 +147,7 @@ function detailsText(details: KeyspaceDetails, color: boolean): string {
   const unowned = unownedCount === 0 ? "all owned" : `${groupDigits(unownedCount)} unowned`;
   const fields: (readonly [string, string])[] = [
     ["keyspace", keyspace.name],
-    ["state", keyspace.deleting === true ? "deleting" : keyspace.state],
+    ["state", stateText(keyspace)],
     ["kind", kindText(keyspace)],
     ["data", dataText(keyspace)],
     ["mode", keyspace.leaseMode],

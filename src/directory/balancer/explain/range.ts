@@ -33,6 +33,7 @@ export interface Explanation {
 
 export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   otherKeyspaces: "serves other keyspaces",
+  noState: "has not registered with a store that keeps state",
   labels: "lacks a required label",
   draining: "is draining",
   down: "has no session",
@@ -188,6 +189,7 @@ function awaitDataText(
   if (obstacle === undefined) return `${waits} is not registered; start it with that data`;
   const remedies: Readonly<Record<Obstacle, string>> = {
     otherKeyspaces: `start it with ${optionText("keyspace", keyspace.name)}`,
+    noState: "start it with the ready store",
     labels: "start it with the label",
     draining: `undrain it with \`${commandLine("node undrain", [nodeId])}\`, or start it again`,
     down:
@@ -218,6 +220,7 @@ export function noEligibleNodeText(
     .toSorted((a, b) => rank(a) - rank(b))
     .map(({ nodeId, obstacle }) => `${nodeId} ${OBSTACLES[obstacle]}`);
   const mover = found.some(({ obstacle }) => obstacle === "tooOld") ? "has a mover and " : "";
+  const needs = keyspace.hasState === true ? "has the ready store and " : mover;
   const more = obstacles.length > NAMED_MAX ? [`${obstacles.length - NAMED_MAX} more`] : [];
   const listed = [...obstacles.slice(0, NAMED_MAX), ...more].join(", ");
   const none = exceptId === undefined ? "none is registered" : "no other is registered";
@@ -225,7 +228,7 @@ export function noEligibleNodeText(
   const named = labels.map(({ name, value }) => `${name}=${value}`).join(", ");
   return (
     `no node is eligible (${listed === "" ? none : listed}); start a storage ` +
-    `node that ${mover}serves ${keyspace.name}${named === "" ? "" : ` with the labels ${named}`}`
+    `node that ${needs}serves ${keyspace.name}${named === "" ? "" : ` with the labels ${named}`}`
   );
 }
 

@@ -35,6 +35,8 @@ export interface NodeView {
   readonly isLeaving?: boolean;
   /** Its process can send and receive copies. */
   readonly hasMover?: boolean;
+  /** Its store can serve keyspaces with state. */
+  readonly keepsState?: boolean;
   /** It copies with its store's own tool, so only to its like, and keeps no replicas. */
   readonly usesOwnTool?: boolean;
   /** An operator drains it, so it will not keep its copies. */
@@ -87,6 +89,8 @@ export interface KeyspaceView {
    * A live node without an address names it. Nodes that name no keyspace would not do that work.
    */
   readonly hasWorkers?: boolean;
+  /** Only nodes that keep state may have its ranges and copies. */
+  readonly hasState?: boolean | undefined;
   /** Each range is meant to have more than one copy. */
   readonly isReplicated?: boolean;
   /** In-sync copies that a write needs. Default: 1. */

@@ -221,6 +221,7 @@ function keyspaceView(source: ViewSource, keyspace: Keyspace, tally: Tally): Key
     heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
+    hasState: source.root.keyspaces.get(keyspaceId)?.hasState,
     isReplicated: replicaCount(source.root, keyspaceId) > 1,
     minInSync: minInSyncOf(source.shard, keyspaceId),
     counts: tally.counts,

@@ -5,6 +5,7 @@
 
 import { OWN_TOOL_PROTOCOL } from "../../../common/base/cluster-version.ts";
 import { faultIn } from "../../../common/base/text/faults.ts";
+import { keepsState } from "../../machine/root/registry/state-keepers.ts";
 import { nodeProfile } from "../../machine/root/state.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import { hasCopiesProtocol, steppedDownAtMs } from "../../machine/shard/moves/in-sync.ts";
@@ -24,6 +25,7 @@ export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
   const { blame, processes } = source.observations;
   const { nodeId, incarnation, dataUuid, capacity, labels } = record;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
+  const session = source.shard.sessions.get(nodeId);
   // Every round does this for every node, and spreading several objects would take much longer.
   const down: NodeView = {
     nodeId,
@@ -32,6 +34,7 @@ export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
     capacity,
     labels,
     keyspaces,
+    keepsState: keepsState(source.root, nodeId, session?.incarnation),
     blame: blame.ofNode(nodeId, source.nowMs),
     isDraining: isDrained || isLeaving,
     isDrained,
@@ -39,7 +42,6 @@ export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
     health: "down",
     upMs: 0,
   };
-  const session = source.shard.sessions.get(nodeId);
   const health = session === undefined ? "down" : healthOf(source, record, session);
   if (session === undefined || health === "down") return down;
   const run = processes.runs.get(nodeId);

@@ -23,6 +23,7 @@ import { measuredStatus, PEER_STATUS } from "../../server/features/cluster/statu
 import { isServed, headerOf } from "../../server/groups/cluster-groups.ts";
 import { SLICE_COST } from "../../server/groups/read-slices.ts";
 import { LOW_HEADROOM } from "./headroom/shortages.ts";
+import { importFindings, stateKeyspaces } from "../../server/features/keyspaces/key-state.ts";
 import { lowMinimumFindings } from "../../server/features/keyspaces/pending-minimum.ts";
 import {
   flushFindings,
@@ -31,6 +32,7 @@ import {
 } from "../../server/features/nodes/failed-flushes.ts";
 import type { Handler, Serving } from "../../server/features/serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
+import { alarmFindings, FAILING_ALARMS, type NodeAlarms } from "./failing-alarms.ts";
 import { hasDrainedNode, IDLE_NODES, idleFindings, type IdleNodes } from "./idle-nodes.ts";
 import { nodeCertificateFindings } from "./node-certificates.ts";
 import { NODE_STATES, nodeHealths } from "./node-findings.ts";
@@ -45,7 +47,8 @@ const REGISTRATION_BYTES = 16 * 1024;
 /** The subject of these kinds can be a node too, although they leave its state alone. */
 const OTHER_NODE_KINDS = new Set(["diskLow", "certificateExpiring", "nodeIdle", "flushFails"]);
 
-type ShardAnswer = ShardFindings & IdleNodes & { readonly kept: readonly NodeFlush[] };
+type ShardAnswer = ShardFindings &
+  IdleNodes & { readonly kept: readonly NodeFlush[]; readonly alarms: readonly NodeAlarms[] };
 
 export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
@@ -69,6 +72,7 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
   findings.push(...registryFindings(root), ...lowMinimumFindings(root), ...certificates);
   findings.push(...flushFindings(parts.flatMap(({ kept }) => kept)));
+  findings.push(...alarmFindings(parts.flatMap(({ alarms }) => alarms)), ...importFindings(root));
   if (parts.length === answers.length) findings.push(...idleFindings(parts));
   for (const { nodeId: subject, state } of nodes) {
     const cause =
@@ -138,12 +142,13 @@ async function askShard(
     server === groups.self
       ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
       : callPeer(groups, { group, server, method: query, request: {} }, step);
-  const [part, disks, headroom, idle, flushes] = await Promise.all([
+  const [part, disks, headroom, idle, flushes, failing] = await Promise.all([
     ask(FINDINGS),
     ask(LOW_DISKS),
     ask(LOW_HEADROOM),
     hasDrainedNode(groups.rootState) ? ask(IDLE_NODES) : ok([]),
     ask(KEPT_RANGES),
+    stateKeyspaces(groups.rootState).length > 0 ? ask(FAILING_ALARMS) : ok([]),
   ]);
   if (part.ok) {
     const low = disks.ok ? disks.value.map((one): Finding => ({ kind: "diskLow", ...one })) : [];
@@ -151,7 +156,8 @@ async function askShard(
       low.push({ kind: "headroomLow", subject: reason, keyspace, cause });
     const idleIds = idle.ok ? idle.value : [];
     const kept = flushes.ok ? flushes.value : [];
-    return ok({ ...part.value, findings: [...part.value.findings, ...low], idleIds, kept });
+    const alarms = failing.ok ? failing.value : [];
+    return ok({ ...part.value, findings: [...part.value.findings, ...low], idleIds, kept, alarms });
   }
   const cause = `server ${server} did not answer for it in time`;
   return failed([{ kind: "shardSilent", subject, cause }]);

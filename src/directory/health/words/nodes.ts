@@ -24,6 +24,7 @@ export type NodeProblem =
   | "rangesMisplaced"
   | "nodeUnready"
   | "flushFails"
+  | "alarmsFail"
   | "nodeDown";
 
 export const NODE_WORDS: Readonly<Record<NodeProblem, Words>> = {
@@ -120,6 +121,11 @@ export const NODE_WORDS: Readonly<Record<NodeProblem, Words>> = {
     "warning",
     `node ${subject} cannot save ${counted(count, "range")} of ${keyspace}, so balancing waits`,
     "fix the cause or raise drainMs before you stop or drain it, which would lose unsaved state",
+  ],
+  alarmsFail: ({ count, keyspace, subject }) => [
+    "warning",
+    `keyspace ${keyspace}: ${counted(count, "alarm")} failing on node ${subject}`,
+    "fix the alarm handler or what it calls; each alarm is retried until it succeeds",
   ],
   nodeDown: ({ subject }) => [
     "notice",

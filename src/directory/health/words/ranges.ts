@@ -12,6 +12,7 @@ export type RangeProblem =
   | "copiesMissing"
   | "minInSyncLow"
   | "moveStuck"
+  | "importUnfinished"
   | "keyRulesDiffer"
   | "registryFull";
 
@@ -47,6 +48,12 @@ export const RANGE_WORDS: Readonly<Record<RangeProblem, Words>> = {
     "warning",
     `keyspace ${subject}: ${counted(count, "move")} stuck`,
     "check the nodes' disks and transfer addresses, and see `cadastre move list`",
+  ],
+  importUnfinished: ({ subject }) => [
+    "warning",
+    `keyspace ${subject}: an import is unfinished`,
+    "let it finish, run the same `cadastre data import` again, or give it up with " +
+      `\`${commandLine("data abandon", [subject])}\``,
   ],
   keyRulesDiffer: ({ subject }) => [
     "warning",

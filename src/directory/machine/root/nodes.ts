@@ -34,6 +34,7 @@ import {
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { rebindingsOf } from "./rebinding.ts";
 import { REGISTER_NODE_FORMS, type RegisterNode } from "./registry/register-node.ts";
+import { stateKeepersOf, stateKeepersTable } from "./registry/state-keepers.ts";
 import { storePositionsOf } from "./registry/store-positions.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
 import {
@@ -182,6 +183,7 @@ export const NODES: RootFeature<"nodes"> = {
     membersTable,
     claimTimesTable,
     keyRulesTable,
+    stateKeepersTable,
   ],
 };
 
@@ -190,6 +192,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   const {
     kind: _,
     exclusiveAddress,
+    keepsState,
     keyRules,
     keyspaces = [],
     member,
@@ -225,6 +228,9 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   else state.reportingNodes.delete(nodeId);
   if (member === undefined) state.nodeMembers.delete(nodeId);
   else state.nodeMembers.set(nodeId, member);
+  const keepers = stateKeepersOf(state);
+  if (keepsState === true) keepers.set(nodeId, keepers.get(nodeId) ?? incarnation);
+  else keepers.delete(nodeId);
   noteClaim(state, command);
   putKeyRules(state, nodeId, keyRules);
   events.push({ kind: "nodeRegistered", node });
@@ -339,6 +345,7 @@ function removeNode(
   state.reportingNodes.delete(nodeId);
   state.nodeMembers.delete(nodeId);
   claimTimesOf(state).delete(nodeId);
+  stateKeepersOf(state).delete(nodeId);
   storePositionsOf(state).delete(nodeId);
   putKeyRules(state, nodeId, undefined);
   rebindingsOf(state).delete(nodeId);

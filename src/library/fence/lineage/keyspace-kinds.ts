@@ -1,7 +1,7 @@
 /**
  * What a node knows of its keyspaces: which have local data, and how they place their keys. After a
- * rebuild, an operator creates each keyspace again. With another hash function its keys would be
- * looked for in the wrong place, so the node remembers the old one and refuses such a keyspace.
+ * rebuild, an operator creates each keyspace again. With another hash function or state setting,
+ * its keys would be looked for in the wrong place. So the node remembers both, and refuses that.
  */
 
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
@@ -64,7 +64,7 @@ export class KeyspaceKinds {
   }
 
   #note(of: Omit<Layout, "keys">, record: KeyspaceRecord | undefined): Kind {
-    const keys = record?.hashFunction ?? "range";
+    const keys = (record?.hashFunction ?? "range") + (record?.hasState === true ? " --state" : "");
     const kind = { ...of, keys, isLocal: record?.dataKind === "local" };
     this.#kinds.set(of.keyspace, kind);
     const [oldest] = this.#kinds.size > KEYSPACES_MAX ? this.#kinds.keys() : [];

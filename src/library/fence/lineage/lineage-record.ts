@@ -8,12 +8,15 @@ import type { SeenEpochs } from "../../../common/wire/api.ts";
 import type { RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
 import type { KnownGeneration } from "../../../common/wire/rpcs/cluster/lineage.ts";
 
-/** How a keyspace with local data placed its keys when the node was last granted a range of it. */
+/** How a keyspace with local data placed its keys when the node last got a range or a copy. */
 export interface Layout {
   readonly keyspace: string;
   readonly epochFloor: number;
   readonly generation: number;
-  /** The hash function, or "range". */
+  /**
+   * The hash function, or "range". For a keyspace with state, " --state" follows. That is no field
+   * of its own, so that release 0.6.0 also refuses such data, and names the flag in its message.
+   */
   readonly keys: string;
 }
 

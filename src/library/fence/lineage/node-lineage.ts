@@ -280,6 +280,14 @@ export class NodeLineage {
     this.#news.wake();
   }
 
+  /** The node keeps a copy of a range. After a rebuild, that may be the only one. */
+  onCopying(range: Granted): void {
+    const { layouts = [], lineage } = this.#record;
+    if (lineage === undefined || hasLayout(layouts, range)) return;
+    this.#granted.set(range.keyspace, range);
+    this.#news.wake();
+  }
+
   /**
    * A range has left. An old map would give it back to this node, whose copy is stale by then. So
    * the node learns its successor's epoch, and need not wait for that node to say so.

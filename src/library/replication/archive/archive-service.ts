@@ -80,6 +80,7 @@ export class ArchiveService {
     if (tail === undefined) return { kind: "impossible", cause: "selfReplicating" };
     if (request.kind === "exportPage" && !(await this.#mayBeLocal(keyspace)))
       return strandedPage(this.#with, tail.store, request);
+    if (kind === "importBatch" && !this.#mayImport(keyspace)) await this.#reread(keyspace);
     const epoch = request.epoch as Epoch;
     const key = span.startKey;
     const admitted = seat.guard({ keyspace, key, epoch, isGated: true, isCounted: true });
@@ -105,9 +106,19 @@ export class ArchiveService {
   async #mayBeLocal(name: string): Promise<boolean> {
     const { keyspaces } = this.#with;
     if (keyspaces.get(name)?.dataKind === "local") return true;
-    keyspaces.refresh(name);
-    await keyspaces.whenFresh();
+    await this.#reread(name);
     return (keyspaces.get(name)?.dataKind ?? "local") === "local";
+  }
+
+  /** The node runs alarms and requests until its own copy of the record has the import's mark. */
+  #mayImport(name: string): boolean {
+    const record = this.#with.keyspaces.get(name);
+    return record !== undefined && (record.hasState !== true || record.isImporting === true);
+  }
+
+  #reread(name: string): Promise<void> {
+    this.#with.keyspaces.refresh(name);
+    return this.#with.keyspaces.whenFresh();
   }
 
   #exportPage(tail: Tail, replicated: ReplicatedRange, request: ExportPage): Promise<Exported> {
@@ -154,7 +165,7 @@ export class ArchiveService {
     { store }: Tail,
     replicated: ReplicatedRange,
     admission: Admission,
-    { entries, span }: ImportBatch,
+    { entries, keyspace, span }: ImportBatch,
   ): Promise<ArchiveReply> {
     const { namespace } = replicated.range;
     if (!entries.every(({ key }) => spanContains(span, key))) {
@@ -172,6 +183,9 @@ export class ArchiveService {
         }
       }
       checkReady(replicated, admission, true);
+      if (!this.#mayImport(keyspace)) {
+        throw new Error(`keyspace ${keyspace} is not marked as being imported, which state needs`);
+      }
       const changes = [...absent.values()].map((one) =>
         importChange(namespace, one, this.#newId()),
       );

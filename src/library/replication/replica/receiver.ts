@@ -224,6 +224,7 @@ export class Receiver {
     if (!isOwner || epoch !== open.epoch || !spansEqual(span, open.span)) {
       throw new Error(`the directory has another owner, epoch or span for range ${open.rangeId}`);
     }
+    this.#with.lineage?.onCopying({ keyspace, epoch, epochFloor });
     const range = { keyspace, span, namespace };
     this.#onSuperseded(range, epoch);
     return holdings.locked(range, async () => {

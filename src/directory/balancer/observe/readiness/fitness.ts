@@ -70,6 +70,16 @@ export interface Report {
   readonly incomingMax?: number | undefined;
   readonly preparedAskIds?: readonly number[] | undefined;
   readonly failedFlushes?: readonly FailedFlush[] | undefined;
+  readonly failingAlarms?: readonly FailingAlarms[] | undefined;
+}
+
+/** A node's keys of one keyspace whose alarms fail. They are only shown to operators. */
+export interface FailingAlarms {
+  readonly keyspace: string;
+  readonly count: number;
+  readonly attempts: number;
+  readonly delayMs: number;
+  readonly why: string;
 }
 
 /** A node's ranges of one keyspace that it could not save. They are only shown to operators. */

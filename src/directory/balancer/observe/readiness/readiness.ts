@@ -48,6 +48,7 @@ interface Process {
     /** By keyspace name. */
     readonly counts: ReadonlyMap<string, Counts>;
     readonly failedFlushes: Report["failedFlushes"];
+    readonly failingAlarms: Report["failingAlarms"];
     readonly atMs: number;
   };
   /** The unready ranges that a node on Heartbeat has named are forgotten at this time. */
@@ -183,6 +184,7 @@ export class Readiness {
       incomingMax: report.incomingMax,
       counts,
       failedFlushes: report.failedFlushes,
+      failingAlarms: report.failingAlarms,
       atMs: nowMs,
     };
     [process.restsUntilMs, process.isExcused] = [undefined, false];

@@ -9,6 +9,7 @@ import type { TenantSettings } from "../../../../common/base/keyspace-settings.t
 import { betweenTenants, isWithinTenant } from "../../../../common/keys/composite/tenants.ts";
 import { positionsIn } from "../../../../common/keys/partitions.ts";
 import type { HashFunction } from "../../../../common/keys/position.ts";
+import { TOKEN_KEY_BYTES } from "../../../../common/keys/token.ts";
 import { balancingOf } from "../../../machine/root/balancing.ts";
 import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
@@ -171,8 +172,12 @@ export class PictureReader {
     const untrustedId = untrustedNodeId(shard, record);
     const suspects = observations.blame.cases.of(rangeId);
     const lasting = { failure: known.failure, failedOn: known.failedOn, suspects };
-    const usable: UsableKeys = (keys) =>
-      wishMs >= REFUSAL_MS ? betweenTenants(this.#tenants, record, keys) : [];
+    const usable: UsableKeys = (keys) => {
+      if (wishMs < REFUSAL_MS) return [];
+      // A boundary that is longer than a position could part the rows of a key.
+      if (this.#view.hasState) return keys.filter(({ length }) => length <= TOKEN_KEY_BYTES);
+      return betweenTenants(this.#tenants, record, keys);
+    };
     const unsampled = (): Bytes[] => {
       if (window?.middleKey !== undefined) return [window.middleKey];
       return this.#hashFunction ? positionsIn(this.#hashFunction, record, POSITION_PARTS) : [];

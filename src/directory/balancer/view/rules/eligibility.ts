@@ -7,9 +7,10 @@ import { READINESS_TUNING } from "../../observe/readiness/fitness.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../cluster.ts";
 import { TUNING } from "../../tuning.ts";
 
-/** The first three last until somebody changes them; the others may pass by themselves. */
+/** The first four last until somebody changes them; the others may pass by themselves. */
 export type Obstacle =
   | "otherKeyspaces"
+  | "noState"
   | "labels"
   | "draining"
   | "down"
@@ -22,13 +23,20 @@ export type Rules = Pick<KeyspaceView, "name" | "policy"> &
   Partial<
     Pick<
       KeyspaceView,
-      "hasLocalData" | "hasWorkers" | "isReplicated" | "minInSync" | "fitnessOf" | "gatheringMs"
+      | "hasLocalData"
+      | "hasState"
+      | "hasWorkers"
+      | "isReplicated"
+      | "minInSync"
+      | "fitnessOf"
+      | "gatheringMs"
     >
   >;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
 export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {
-  if (!serves(node, keyspace)) return "otherKeyspaces";
+  if (!wants(node, keyspace)) return "otherKeyspaces";
+  if (lacksState(node, keyspace)) return "noState";
   const hasLabels = keyspace.policy.requiredLabels.every((required) =>
     node.labels.some((label) => label.name === required.name && label.value === required.value),
   );
@@ -36,7 +44,15 @@ export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefin
   return node.isDraining ? "draining" : undefined;
 }
 
-export function serves({ keyspaces }: NodeView, { hasWorkers, name }: Rules): boolean {
+export function serves(node: NodeView, keyspace: Rules): boolean {
+  return wants(node, keyspace) && !lacksState(node, keyspace);
+}
+
+function lacksState({ keepsState }: NodeView, { hasState }: Rules): boolean {
+  return hasState === true && keepsState !== true;
+}
+
+function wants({ keyspaces }: NodeView, { hasWorkers, name }: Rules): boolean {
   return (keyspaces.length === 0 && hasWorkers !== true) || keyspaces.includes(name);
 }
 

@@ -3,6 +3,7 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -38,6 +39,8 @@ export interface RegisterNode {
   readonly exclusiveAddress?: boolean | undefined;
   /** Refused while a starting node shares none of the rules. From cluster version 5. */
   readonly keyRules?: KeyRuleClaim | undefined;
+  /** Its store can serve keyspaces with state. From cluster version 8. */
+  readonly keepsState?: boolean | undefined;
 }
 
 export interface KeyRules {
@@ -63,6 +66,12 @@ const registration = {
 const withKeyspaces = { ...registration, keyspaces: optional(list(text)) };
 const withReadiness = { ...withKeyspaces, reportsReadiness: optional(bool) };
 const withRebinding = { ...withReadiness, rebinding: optional(revision) };
+const withAddress = { ...withRebinding, member: optional(text), exclusiveAddress: optional(bool) };
+const keyRules = struct<KeyRuleClaim>({
+  keyspace: text,
+  rules: list(text),
+  checkedRevision: revision,
+});
 
 /** The server fills these in, or drops them, by the cluster's state and version. */
 const UNREQUESTED = {
@@ -71,6 +80,7 @@ const UNREQUESTED = {
   member: undefined,
   exclusiveAddress: undefined,
   keyRules: undefined,
+  keepsState: undefined,
 };
 
 export const REGISTER_NODE_FORMS: Omit<
@@ -114,12 +124,13 @@ export const REGISTER_NODE_FORMS: Omit<
       tag: 222,
       version: GROWTH_VERSION,
       when: "keyRules",
-      fields: struct({
-        ...withRebinding,
-        member: optional(text),
-        exclusiveAddress: optional(bool),
-        keyRules: struct({ keyspace: text, rules: list(text), checkedRevision: revision }),
-      }),
+      fields: struct({ ...withAddress, keyRules }),
+    },
+    {
+      tag: 174,
+      version: DURABILITY_VERSION,
+      when: "keepsState",
+      fields: struct({ ...withAddress, keyRules: optional(keyRules), keepsState: bool }),
     },
   ],
   asRequested: (command) => ({ ...command, ...UNREQUESTED }),

@@ -17,7 +17,7 @@ const VALID_MS = 60_000;
 const PASSES_MAX = 10_000;
 
 export const issueDataPass: Handler<"issueDataPass"> = async (groups, request, context) => {
-  const { group, nodeId } = request;
+  const { group, keyspace, nodeId } = request;
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
   if (usesOwnTool(read.value.shard, nodeId)) {
@@ -25,6 +25,13 @@ export const issueDataPass: Handler<"issueDataPass"> = async (groups, request, c
       `storage node ${nodeId} is on Heartbeat, so Cadastre cannot read or write its data; ` +
       "export and import with its store's own tools";
     return failed(refusal("INVALID", message, { metadata: { node_id: nodeId } }));
+  }
+  const { keyspaceIds, keyspaces } = groups.rootState;
+  if (keyspaces.get(keyspaceIds.get(keyspace) ?? 0)?.hasState && request.knowsState !== true) {
+    const message =
+      `keyspace ${keyspace} has state, which this program would not record in an export or ` +
+      "check in an import; use the CLI of the cluster's release";
+    return failed(refusal("INVALID", message, { metadata: { keyspace }, field: "knows_state" }));
   }
   const { clock, dataPasses } = groups;
   const nowMs = clock.nowMs();

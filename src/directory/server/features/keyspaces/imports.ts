@@ -2,16 +2,18 @@
  * Replacing a keyspace's whole map: by a list of split keys, or by an import in parts.
  */
 
-import { ok, type Result } from "../../../../common/base/result.ts";
+import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import type { ShardResult } from "../../../machine/shard/answers.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { hasReplicas } from "../../../../common/wire/rpcs/imports.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
 import { findPart } from "../../calls/find-keyspace.ts";
 import { type ShardAnswered, ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
+import { mayPartKey, refuseLongBoundary } from "./key-state.ts";
 
 export const defineRanges: Handler<"defineRanges"> = async (groups, request, context) => {
   const { keyspace, requestId, splitKeys } = request;
@@ -78,9 +80,21 @@ async function askKeyspace<K extends ShardResult["kind"]>(
   if (!place.ok) return place;
   const { keyspaceId, shard } = place.value;
   const command = commandFor(keyspaceId);
+  const hasState = groups.rootState.keyspaces.get(keyspaceId)?.hasState === true;
+  const unfit = hasState ? refuseForState(call.keyspace, command) : undefined;
+  if (unfit !== undefined) return failed(unfit);
   const { kind, requestId } = call;
   const request = requestId === undefined ? { command } : { requestId, command };
   return ask(groups, shard.access.group, kind, request, context);
+}
+
+/** An imported map names owners of data that another system has stored, which is no state. */
+function refuseForState(keyspace: string, command: ShardCommand): api.Refusal | undefined {
+  if (command.kind === "defineRanges" && command.splitKeys.some(mayPartKey))
+    return refuseLongBoundary("split_keys");
+  if (command.kind !== "stageImport") return undefined;
+  const message = `keyspace ${keyspace} has state, so it takes no imported map; use another one`;
+  return refusal("INVALID", message, { metadata: { keyspace }, field: "keyspace" });
 }
 
 export const SHARD_ERRORS: Phrases<

@@ -37,6 +37,7 @@ import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 import { KEYSPACE_PARTS, type KeyspacePart, partsOf } from "./keyspace-parts.ts";
+import { mayPartKey, refuseLongBoundary } from "./key-state.ts";
 import { refuseChangedMinimum, refuseNewMinimum } from "./min-in-sync.ts";
 import { bool, list, struct, text } from "../../../../common/base/codec.ts";
 import type { KeyspaceRecord, ListKeyspacesAnswer } from "../../../../common/wire/api.ts";
@@ -81,6 +82,8 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     renewIntervalMs,
   };
   const splitKeys = request.splitKeys?.length ? request.splitKeys : undefined;
+  if (request.hasState === true && splitKeys?.some(mayPartKey))
+    return failed(refuseLongBoundary("split_keys"));
   // A refusal would be remembered for the request id, so what will pass is waited for here.
   await waitUntil(groups, context, () => groups.rootState.cluster);
   const group = groups.rootState.cluster?.shardGroups[0];

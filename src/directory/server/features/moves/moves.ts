@@ -186,7 +186,9 @@ function refuseDestination(
   const node = nodes.get(toNodeId);
   if (node === undefined) return noSuchNode(groups, toNodeId);
   const { dataKind, name = "" } = termsOf(shard, record.keyspaceId) ?? {};
-  const rule = ruleAgainst(node, { name, policy: keyspaceProfile(root, record.keyspaceId).policy });
+  const { policy } = keyspaceProfile(root, record.keyspaceId);
+  const { hasState } = root.keyspaces.get(record.keyspaceId) ?? {};
+  const rule = ruleAgainst(node, { name, policy, hasState });
   if (rule === undefined) {
     const owner = dataKind === "local" ? nodes.get(record.owner?.nodeId ?? "") : undefined;
     const mismatch = owner && moverMismatch(owner, node);
@@ -197,6 +199,7 @@ function refuseDestination(
   const texts: Readonly<Record<string, string>> = {
     draining: "is draining; undrain it, or name another node",
     labels: `lacks a label that keyspace ${name} requires; name another node`,
+    noState: `lacks the ready store that keyspace ${name} needs for its state; name another node`,
     otherKeyspaces: `does not serve keyspace ${name}; name another node`,
   };
   return rejected(rule, toNodeId, `storage node ${toNodeId} ${texts[rule] ?? rule}`);

@@ -2,6 +2,7 @@
  * Registering a storage node, and changing what the registry says about it.
  */
 
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
@@ -21,6 +22,7 @@ import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import { type Phrases, refuseSubmit, refuseSuperseded } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
+import { refuseNodeWithoutState } from "../keyspaces/key-state.ts";
 import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
 import { claimKeyRules, refuseKeyRules } from "./key-rules.ts";
 import { explainRace, prepareRebinding, refuseRenaming } from "./rebinding.ts";
@@ -76,6 +78,9 @@ async function submitRegistration(
   const { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId } = request;
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
+  const keepsState = request.keepsState === true;
+  const unfit = keepsState ? undefined : refuseNodeWithoutState(groups.rootState, stated);
+  if (unfit !== undefined) return failed(unfit);
   const renamed = await refuseRenaming(groups, stated, context);
   if (renamed !== undefined) return failed(renamed);
   const isExclusive = exclusiveAddress === true;
@@ -96,6 +101,7 @@ async function submitRegistration(
     member: member || undefined,
     exclusiveAddress: isExclusive || undefined,
     keyRules: keyRules.value,
+    keepsState: (keepsState && groups.rootState.version >= DURABILITY_VERSION) || undefined,
   };
   const answered = await askRoot(groups, { requestId, command }, context);
   return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));

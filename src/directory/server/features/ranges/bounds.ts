@@ -3,23 +3,45 @@
  */
 
 import type { GroupId } from "../../../../common/base/brands.ts";
-import { ok, type Result } from "../../../../common/base/result.ts";
+import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import type { ShardRequest } from "../../../machine/shard/commands.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { toRangeRecord } from "../../calls/records.ts";
 import { ask } from "../../calls/group-calls.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import { shardOf } from "../../groups/cluster-groups.ts";
+import { mayHaveState, mayPartKey, refuseLongBoundary } from "../keyspaces/key-state.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 
-export const splitRange: Handler<"splitRange"> = (
+export const splitRange: Handler<"splitRange"> = async (
   groups,
   { requestId, group, range, splitKey, atOnce, reason },
   context,
 ) => {
+  const unfit = mayPartKey(splitKey) && (await refuseParting(groups, group, range, context));
+  if (unfit) return failed(unfit);
   const command = { kind: "splitRange", ...range, splitKey, atOnce } as const;
-  return changeBounds(groups, group, { requestId, command, reason }, context);
+  return await changeBounds(groups, group, { requestId, command, reason }, context);
 };
+
+/** Only a range that may have state needs a read of the root, which other splits do without. */
+async function refuseParting(
+  groups: Serving,
+  group: GroupId,
+  { rangeId }: { readonly rangeId: string },
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  const found = shardOf(groups, group);
+  if (!found.ok) return found.error;
+  const { access, state } = found.value;
+  const behind = state.rangesById.has(rangeId) ? undefined : await readBarrier(access, context);
+  if (behind !== undefined || !mayHaveState(groups.rootState, state, rangeId)) return behind;
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined || !mayHaveState(groups.rootState, state, rangeId)) return unread;
+  return refuseLongBoundary("split_key");
+}
 
 export const mergeRanges: Handler<"mergeRanges"> = (
   groups,

@@ -5,6 +5,7 @@
 
 import { failed, ok } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
+import type { RootState } from "../../../machine/root/state.ts";
 import type { ShardAnswer } from "../../../machine/shard/answers.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { ask, unexpected } from "../../calls/group-calls.ts";
@@ -12,6 +13,7 @@ import { isOpen, openShard } from "../../calls/open-shard.ts";
 import { shardHeader, slotBytes, toDescriptor } from "../../calls/records.ts";
 import { type ErrorTexts, refuseByShard } from "../../calls/refusals.ts";
 import { shardOf } from "../../groups/cluster-groups.ts";
+import { mayHaveState } from "../keyspaces/key-state.ts";
 import type { Handler } from "../serving.ts";
 import { GRANT_RECORDS_BYTES_MAX, toGrantOutcome } from "./grants.ts";
 
@@ -25,7 +27,7 @@ export const grantEach: Handler<"grantEach"> = async (groups, request, context) 
     ? shardOf(groups, group)
     : await openShard(groups, group, context);
   if (!found.ok) return found;
-  const grants = sharedGrants(found.value.state, request);
+  const grants = sharedGrants(groups.rootState, found.value.state, request);
   if (grants.length === 0) {
     const results = request.grants.map(() => ALONE);
     return ok({ header: shardHeader(groups, found.value), results });
@@ -49,12 +51,17 @@ export const grantEach: Handler<"grantEach"> = async (groups, request, context) 
  * The grants whose ranges this server knows, as far as their records fit in one forwarded answer.
  * An id from before a split may have its answer in the parent, which only Ownership.Grant asks.
  */
-function sharedGrants(state: ShardState, request: api.GrantEachRequest): api.SingleGrant[] {
+function sharedGrants(
+  root: RootState,
+  state: ShardState,
+  request: api.GrantEachRequest,
+): api.SingleGrant[] {
   if (state.origin !== undefined && request.seenRevision <= state.origin.revision) return [];
   let bytes = 0;
   return request.grants.filter(({ item }) => {
     const slot = state.rangesById.get(item.rangeId);
-    return slot !== undefined && (bytes += slotBytes(slot)) <= GRANT_RECORDS_BYTES_MAX;
+    if (slot === undefined || mayHaveState(root, state, item.rangeId)) return false;
+    return (bytes += slotBytes(slot)) <= GRANT_RECORDS_BYTES_MAX;
   });
 }
 

@@ -10,6 +10,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
+import { mayHaveState, refuseGranteeWithoutState } from "../keyspaces/key-state.ts";
 import { refusePassedCopy } from "../moves/losses.ts";
 import { sourceOf } from "../moves/reading.ts";
 import { refuseForeignStore } from "../moves/stores.ts";
@@ -38,6 +39,10 @@ export const grant: Handler<"grant"> = async (groups, request, context) => {
   }
   const heavy = items.length < ITEMS_ALWAYS_LIGHT ? undefined : refuseHeavy(found.value, items);
   if (heavy !== undefined) return failed(heavy);
+  if (items.some(({ rangeId }) => mayHaveState(groups.rootState, state, rangeId))) {
+    const unfit = await refuseGranteeWithoutState(groups, found.value, items, context);
+    if (unfit !== undefined) return failed(unfit);
+  }
   if (request.requireData === true && !request.reOnboard) {
     const lacking =
       (await readGroups(groups, [group], context)) ??
