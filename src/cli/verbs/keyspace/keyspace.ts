@@ -47,6 +47,17 @@ import { type VerbWorld, withConnection } from "../../verb-world.ts";
 /** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
 const PARTITIONS_DEFAULT = 64;
 
+const CREATE_EXAMPLES = [
+  {
+    run: "npx cadastre keyspace create demo --split-at g,m,t --placement auto",
+    does: "four ordered ranges",
+  },
+  {
+    run: "npx cadastre keyspace create ring --kind hash --lease 30s --placement auto",
+    does: "hashed keys, longer leases",
+  },
+] as const;
+
 interface CreateOptions extends PlacementOptions, balancing.Options, copies.Options {
   readonly kind: KeyspaceKind;
   readonly hashFunction?: HashFunction;
@@ -154,16 +165,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
     (name, options) => createUnlessPresent(world, context, name, options, givenOptions(create)),
   );
-  addExamples(create, [
-    {
-      run: "npx cadastre keyspace create demo --split-at g,m,t --placement auto",
-      does: "four ordered ranges",
-    },
-    {
-      run: "npx cadastre keyspace create ring --kind hash --lease 30s --placement auto",
-      does: "hashed keys, longer leases",
-    },
-  ]);
+  addExamples(create, CREATE_EXAMPLES);
 }
 
 function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld): void {

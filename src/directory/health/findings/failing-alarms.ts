@@ -1,5 +1,5 @@
 /**
- * The alarms that nodes report as failing (law 60). Only a shard's leader has the reports. A node
+ * The alarms that nodes report as failing. Only a shard's leader has the reports. A node
  * tells every shard of all its failures, so the shards' answers are not added up.
  */
 

@@ -108,7 +108,7 @@ export interface KeyspaceFields extends StoredSettings {
   readonly replicasRevision?: Revision | undefined;
   /** `minInSync` is raised to this once no copy is missing. From cluster version 8. */
   readonly pendingMinInSync?: number | undefined;
-  /** Each key has rows and an alarm (law 60). Fixed at creation. From cluster version 8. */
+  /** Each key has rows and an alarm. Fixed at creation. From cluster version 8. */
   readonly hasState?: boolean | undefined;
   /** With `hasState`: an import has begun and not finished. In an update, false ends it. */
   readonly isImporting?: boolean | undefined;

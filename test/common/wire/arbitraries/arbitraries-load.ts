@@ -71,6 +71,19 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
           ),
           { nil: undefined },
         ),
+        failingAlarms: fc.option(
+          fc.array(
+            fc.record({
+              keyspace: name,
+              count: fc.nat(),
+              attempts: fc.nat(),
+              delayMs: count,
+              why: name,
+            }),
+            { minLength: 1, maxLength: 3 },
+          ),
+          { nil: undefined },
+        ),
         mayRest: fc.option(fc.constant(true), { nil: undefined }),
       }),
       answer: fc.record({

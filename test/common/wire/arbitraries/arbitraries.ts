@@ -340,6 +340,7 @@ export const SAMPLES: Samples = {
         capacity: whole<number>(),
         member: orNone(name),
         keyRules: orNone(list(name, 1)),
+        keepsState: orNone(fc.constant(true)),
         exclusiveAddress: fc.constantFrom(true, undefined),
         start: fc.option(
           fc.record({

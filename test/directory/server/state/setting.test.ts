@@ -1,4 +1,4 @@
-// The state setting of a keyspace (law 60): where it is allowed, that it lasts, and its boundaries.
+// The state setting of a keyspace: where it is allowed, that it lasts, and its boundaries.
 import { expect, test } from "vitest";
 import { NO_USAGE } from "../../../../src/common/base/usage.ts";
 import type { KeyspaceOptions } from "../../../../src/index.ts";

@@ -1,5 +1,5 @@
 /**
- * The storage nodes whose stores can serve a keyspace with state (law 60), as they have stated in
+ * The storage nodes whose stores can serve a keyspace with state, as they have stated in
  * their registrations.
  */
 

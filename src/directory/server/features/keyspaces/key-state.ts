@@ -1,5 +1,5 @@
 /**
- * The rules of keyspaces with state (law 60) that servers check before they propose a command:
+ * The rules of keyspaces with state that servers check before they propose a command:
  * only nodes that keep state get their ranges, and no boundary falls among a key's entries.
  */
 
@@ -43,9 +43,10 @@ export function refuseNodeWithoutState(root: RootState, node: RegisterNode): Ref
   const { keyspaces: before } = nodeProfile(root, nodeId);
   const served = names.find((name) => before.length === 0 || before.includes(name));
   if (served === undefined) return undefined;
+  const remove = commandLine("node remove", [nodeId]);
   const message =
     `storage node ${nodeId} has served keyspace ${served}, which has state and ${NEEDS_STORE}; ` +
-    `start it with that store, or first drain it and run \`${commandLine("node remove", [nodeId])}\``;
+    `start it with that store, or first drain it and run \`${remove}\``;
   return refusal("INVALID", message, { metadata: { keyspace: served }, field: "keeps_state" });
 }
 
