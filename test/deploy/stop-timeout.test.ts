@@ -30,6 +30,7 @@ test("the files that run a sidecar are found", () => {
   expect(files.toSorted((a, b) => a.localeCompare(b))).toEqual([
     "deploy/kubernetes/deployment.yaml",
     "deploy/kubernetes/sidecar.yaml",
+    "deploy/kubernetes/state.yaml",
     "deploy/systemd/cadastre-sidecar.service",
   ]);
 });
@@ -55,4 +56,12 @@ test.each(files)("%s gives the sidecar its grace period, which covers a whole st
   const portMs = 5_000 + DRAIN_MS / 2 + DRAIN_MS;
   const closedMs = Math.max(afterTurnsMs + portMs, afterHungHooksMs + portMs, relayMsOf(times));
   expect(closedMs + DRAIN_MS).toBeLessThan(stopTimeoutMs);
+});
+
+test("a sidecar with state is shipped only as a StatefulSet with volumes", () => {
+  const stateful = files.filter((file) => /--state\b/.test(withoutComments(file)));
+  expect(stateful).toEqual(["deploy/kubernetes/state.yaml"]);
+  const text = withoutComments("deploy/kubernetes/state.yaml");
+  expect(text).toMatch(/kind: StatefulSet[^]*volumeClaimTemplates:\s+- metadata: { name: data }/);
+  expect(text).not.toContain("emptyDir");
 });

@@ -209,3 +209,20 @@ test("the job of the workers' guide expires the open orders that are due", async
   expect(await stop(job, "SIGTERM")).toBe("SIGTERM");
   expect(await open()).toEqual([9, 10, 11, 12].map((id) => ({ id })));
 });
+
+test.each([
+  { file: "python-state.py", first: "1", later: "0", env: { FORGET_AFTER_S: "8" } },
+  { file: "reminders.mjs", first: "saved", later: "inbox: water the plants", env: {} },
+])("$file keeps its state and its alarm when both instances restart", async (example) => {
+  const [first, second, curl] = await commandsOf(example.file);
+  const startBoth = () => [first, second].map((command) => type(command, example.env));
+  const run = (line: string) =>
+    shell(folder, `${line} -s --noproxy '*' --retry 60 --retry-delay 1 --retry-connrefused`);
+  const instances = startBoth();
+  expect(await run(curl)).toBe(example.first);
+  for (const instance of instances) process.kill(-instance.pid, "SIGKILL");
+  await Promise.all(instances.map(({ ended }) => ended));
+  startBoth();
+  const get = `curl ${there(/http:[^?"]+/.exec(curl)?.[0])}`;
+  await until(async () => (await run(get)) === example.later, "the alarm has run", WAIT_MS);
+});

@@ -76,6 +76,8 @@ test(
     await apply(plane, "sidecar.yaml");
     await podsOf(plane, "app.kubernetes.io/name=cadastre", 3);
     await podsOf(plane, "app=tenants", 3);
+    await apply(plane, "state.yaml");
+    await podsOf(plane, "app=visits", 3);
     await expect(plane.kubectl("run plain --image=plain")).rejects.toThrow("violates PodSecurity");
   },
   TEST_MS,

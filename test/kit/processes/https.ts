@@ -6,7 +6,11 @@ import { text } from "node:stream/consumers";
 import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 
 /** The certificate must name `servername`, by default the URL's host. */
-export function httpsGet(url: string, tls: TlsOptions, servername?: string): Promise<Response> {
+export function httpsGet(
+  url: string,
+  tls: TlsOptions & { method?: string },
+  servername?: string,
+): Promise<Response> {
   const [ca, cert, key, token] = [tls.ca, tls.cert, tls.key, tls.tokenFile].map((file) =>
     file === undefined ? undefined : readFileSync(file, "utf8"),
   );
@@ -15,7 +19,12 @@ export function httpsGet(url: string, tls: TlsOptions, servername?: string): Pro
   return new Promise((resolve, reject) => {
     get(
       url,
-      { ...options, ...(servername && { servername }), allowPartialTrustChain: true },
+      {
+        ...options,
+        method: tls.method,
+        ...(servername && { servername }),
+        allowPartialTrustChain: true,
+      },
       (answer) => {
         const status = answer.statusCode ?? 0;
         const init = { status, headers: answer.headers as Record<string, string> };
