@@ -38,6 +38,8 @@ import { proxyTier } from "./sidecar/proxy-tier.ts";
 import { sidecar } from "./sidecar/scenario.ts";
 import { serviceFailover } from "./sidecar/service-failover.ts";
 import { starts } from "./starts/scenario.ts";
+import { state } from "./state/in-node.ts";
+import { sidecarState } from "./state/in-sidecar.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
 import { tlsCost } from "./writes/tls-cost.ts";
 
@@ -75,6 +77,8 @@ export const SCENARIOS: readonly Scenario[] = [
   deployWarm,
   movePause,
   replicatedWrites,
+  state,
+  sidecarState,
   rollingRestart,
   rebalancePlan,
   balance,

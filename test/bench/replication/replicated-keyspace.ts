@@ -25,6 +25,9 @@ export interface KeyspaceShape {
   readonly ranges: number;
   /** With three replicas, two must be in sync. */
   readonly replicas: 1 | 3;
+  readonly hasState?: boolean;
+  /** Runs in place of node-program.ts. It needs only the step `join`. */
+  readonly program?: URL;
 }
 
 export class ReplicatedKeyspace {
@@ -58,6 +61,7 @@ export class ReplicatedKeyspace {
       replicas,
       minInSync: Math.min(2, replicas),
       placement: "manual",
+      ...(shape.hasState === true && { state: true }),
     });
     const folder = temporaryFolder(keyspace, setting.cleanups);
     const offsets = Array.from({ length: shape.nodes }, (_, at) => at);
@@ -85,9 +89,13 @@ export class ReplicatedKeyspace {
     return Object.fromEntries([...this.#nodes].map(([id, { pid }]) => [id, pid]));
   }
 
+  get routes(): Routes {
+    return there(this.#routes);
+  }
+
   /** Writes a value or, without one, reads it. Throws if no owner has answered after 20 s. */
   async request(key: string, value?: string): Promise<unknown> {
-    const routed = await there(this.#routes).withOwner(key, (to) =>
+    const routed = await this.routes.withOwner(key, (to) =>
       send(this.#agent, to, { claim: { ...to.claim, key }, value }),
     );
     return routed.value;
@@ -108,32 +116,38 @@ export class ReplicatedKeyspace {
     return Promise.all([...this.#nodes.values()].map(({ steps }) => steps.takeReceived()));
   }
 
-  /** Waits until every range has an owner and all its copies, and no move is running. */
-  async untilSettled(): Promise<void> {
-    const { keyspace, ranges } = this.#shape;
-    const timeoutMs = SETTLE_TIMEOUT_MS + ranges * SETTLE_TIMEOUT_MS_PER_RANGE;
-    const { client } = this.#cadastre;
-    let polls = 0;
-    await eventually(`${keyspace} has all its copies`, timeoutMs, async () => {
-      await delay(POLL_MS);
-      const { keyspaces } = await client.keyspaces.listKeyspaces({});
-      const { missingCopies = 0, unownedCount } = there(
-        keyspaces.find(({ name }) => name === keyspace),
-      );
-      const { moves } = await client.moves.listMoves({ keyspace, unfinishedOnly: true });
-      const running = moves.filter(({ step }) => step !== "settle" && step !== "cleanup").length;
-      if (++polls % POLLS_PER_LINE === 0) {
-        this.#setting.say(`${keyspace}: ${missingCopies} copies are missing, ${running} moves run`);
-      }
-      return missingCopies + unownedCount + running === 0 || undefined;
-    });
+  untilSettled(): Promise<void> {
+    return untilSettled(this.#setting, this.#cadastre.client, this.#shape);
   }
 
   async #join(place: NodePlace): Promise<void> {
-    const { ours: steps } = await startPrograms<NodeSteps>(PROGRAM, {
+    const { ours: steps } = await startPrograms<NodeSteps>(this.#shape.program ?? PROGRAM, {
       ...this.#setting,
       withRelease: false,
     });
     this.#nodes.set(place.id, { place, steps, pid: await steps.join(place) });
   }
+}
+
+/** Waits until every range has an owner and all its copies, and no move is running. */
+export async function untilSettled(
+  setting: Setting,
+  client: Cadastre["client"],
+  { keyspace, ranges }: Pick<KeyspaceShape, "keyspace" | "ranges">,
+): Promise<void> {
+  const timeoutMs = SETTLE_TIMEOUT_MS + ranges * SETTLE_TIMEOUT_MS_PER_RANGE;
+  let polls = 0;
+  await eventually(`${keyspace} has all its copies`, timeoutMs, async () => {
+    await delay(POLL_MS);
+    const { keyspaces } = await client.keyspaces.listKeyspaces({});
+    const { missingCopies = 0, unownedCount } = there(
+      keyspaces.find(({ name }) => name === keyspace),
+    );
+    const { moves } = await client.moves.listMoves({ keyspace, unfinishedOnly: true });
+    const running = moves.filter(({ step }) => step !== "settle" && step !== "cleanup").length;
+    if (++polls % POLLS_PER_LINE === 0) {
+      setting.say(`${keyspace}: ${missingCopies} copies are missing, ${running} moves run`);
+    }
+    return missingCopies + unownedCount + running === 0 || undefined;
+  });
 }

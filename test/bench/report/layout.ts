@@ -69,14 +69,14 @@ export const UNLISTED: ReadonlySet<string> = new Set([
 
 /** Each heading with the names of its scenarios. Other pages link to these headings. */
 export const TOPICS: Readonly<Record<string, RegExp>> = {
-  "Requests and routing": /^(route|sidecar|proxy|guard|stampede)/,
+  "Requests and routing": /^(route|sidecar$|proxy|guard|stampede)/,
   Grants: /^grant/,
   "Lookups and watches": /^(lookup|watch)/,
   Overload: /^overload/,
   TLS: /^tls/,
   "Failover and hand-overs": /^(failover|gray-|node-|service-|deploy|move-)/,
   Leases: /^(renewals|mass-expiry)/,
-  "Replicated data": /^(replicated|rolling-restart)/,
+  "Replicated data": /^(replicated|rolling-restart|state$|sidecar-state)/,
   "Large maps": /^(million-ranges|large-node|shards|fleet|heartbeat-fleet)/,
   Balancing: /^(re)?balance/,
   "Starting and idling": /^(start|idle)/,

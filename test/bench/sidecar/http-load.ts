@@ -26,7 +26,11 @@ export async function runHttpLoad(load: HttpLoad): Promise<LoadReading> {
   }
 }
 
-function openCaller({ port, expected }: HttpLoad): Caller<Buffer, undefined> & { close(): void } {
+/** One kept connection, for one request at a time. */
+export function openCaller({
+  port,
+  expected,
+}: Pick<HttpLoad, "port" | "expected">): Caller<Buffer, undefined> & { close(): void } {
   const socket = connect({ host: "127.0.0.1", port, noDelay: true }).setEncoding("latin1");
   let waiting: ((error: Error | undefined, answer: undefined) => void) | undefined;
   let text = "";

@@ -49,7 +49,7 @@ export const sidecar: Scenario = {
   run: measure,
 };
 
-interface Listener extends Running {
+export interface Listener extends Running {
   readonly port: number;
 }
 
