@@ -55,10 +55,14 @@ test("grants to it, alone or in a batch, and a move to it are refused", async ()
   const { holders, world } = await withOldNode();
   const { ownership } = world.cadastre.client;
   await world.pass(5_000);
-  const grants = (await world.ranges()).map((range) => {
-    const items = [{ ...expectedOf(range), nodeId: "old", incarnation: undefined }];
-    return ownership.grant({ group: range.group, items, onlyUnowned: false });
-  });
+  // So many at once share calls of GrantEach.
+  const ranges = await world.ranges();
+  const grants = Array.from({ length: 16 }, () => ranges)
+    .flat()
+    .map((range) => {
+      const items = [{ ...expectedOf(range), nodeId: "old", incarnation: undefined }];
+      return ownership.grant({ group: range.group, items, onlyUnowned: false });
+    });
   await Promise.all(
     grants.map((one) => expect(one).rejects.toThrow("which storage node old lacks")),
   );

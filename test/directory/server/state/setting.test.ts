@@ -146,6 +146,8 @@ test.each([
   for (const id of "ab") await placed.join(id, { mover: new MemoryStore() });
   await placed.create({ ...STATE, state, partitions: 2, balanceBy: "load", splitBytes: 2 ** 30 });
   await placed.pass(150_000);
-  const lengths = (await placed.ranges()).map(({ descriptor }) => descriptor.span.startKey.length);
-  expect(Math.max(...lengths)).toBe(longest);
+  const bounds = (await placed.ranges()).map(
+    ({ descriptor, wish }) => wish?.splitKey ?? descriptor.span.startKey,
+  );
+  expect(Math.max(...bounds.map(({ length }) => length))).toBe(longest);
 });
