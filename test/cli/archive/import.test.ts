@@ -177,7 +177,7 @@ test("any damage to any file is refused before the first write", async () => {
 });
 
 test.each([
-  ['"version": 1', '"version": 2', "has an export of format 2"],
+  ['"version": 1', '"version": 3', "has an export of format 3"],
   ["part-000001.data", "../part-000001.data", "is not the manifest of an export"],
   ['"startKey": "6b303030"', '"startKey": "6b303031"', "has an entry that is out of place"],
 ])("a manifest with %s changed to %s is refused", async (from, to, why) => {
