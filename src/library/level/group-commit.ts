@@ -34,6 +34,8 @@ export class Batch {
   readonly receiptIds: Set<string> = new Set();
   /** Resolves when the batch has been written, or has failed. */
   readonly ended: Promise<void>;
+  /** The rows that requests for state have set. */
+  readonly stateNames: string[] = [];
   isWritten = false;
   bytes = 0;
   readonly #before: ReadRows;
@@ -67,6 +69,7 @@ export class GroupCommit {
   complete: (batch: Batch, removed: readonly number[]) => void = () => {};
   /** May add rows that follow from those of the batch's jobs. */
   index: (batch: Batch) => Promise<void> | undefined = () => undefined;
+  onWritten: (batch: Batch) => void = () => {};
   readonly #database: Database;
   readonly #batchBytes: number;
   #queue: Waiting[] = [];
@@ -119,6 +122,7 @@ export class GroupCommit {
         this.complete(batch, edit.remove);
         await this.#database.write(batch.rows, edit);
         batch.isWritten = true;
+        this.onWritten(batch);
         // An update that threw may have seen a write of this batch, so it has waited too.
         for (const { reject, resolve, thrown } of jobs) {
           if (thrown === undefined) resolve();

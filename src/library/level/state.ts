@@ -14,16 +14,20 @@ import type { GroupCommit } from "./group-commit.ts";
 import { boundsOf, fromStored, valueName } from "./layout.ts";
 import { readPage } from "./mover.ts";
 import type { Snapshot } from "./opening.ts";
+import { RecentRows } from "./recent-rows.ts";
 
 export class LevelState implements StateStore {
   onAlarm: AlarmListener = () => {};
   readonly commit: StateStore["commit"];
   readonly #database: Database;
   readonly #index: AlarmIndex;
+  readonly #recent: RecentRows;
 
   constructor(database: Database, commits: GroupCommit, commit: StateStore["commit"]) {
     this.commit = commit;
     this.#database = database;
+    this.#recent = new RecentRows(database);
+    commits.onWritten = (batch) => this.#recent.onWritten(batch);
     this.#index = new AlarmIndex(database, commits);
     this.#index.onAlarm = (...change) => this.onAlarm(...change);
   }
@@ -31,7 +35,7 @@ export class LevelState implements StateStore {
   async view(namespace: string): Promise<StoreView> {
     // A write that has failed may still turn up when the database reopens.
     await this.#database.recover();
-    return new LevelView(this.#database, namespace, undefined);
+    return new LevelView(this.#database, namespace, { recent: this.#recent });
   }
 
   async snapshot(namespace: string, span: Span): Promise<StoreView> {
@@ -47,7 +51,7 @@ export class LevelState implements StateStore {
       await database.whenLogged(bounds);
       return { snapshot, isValid };
     };
-    return new LevelView(database, namespace, await database.read(take));
+    return new LevelView(database, namespace, { frozen: await database.read(take) });
   }
 
   alarms(namespace: string, from: string, limit: number): Promise<readonly IndexedAlarm[]> {
@@ -60,19 +64,24 @@ interface Frozen {
   isValid(): boolean;
 }
 
+/** A view reads either a snapshot or the present. */
+type Source = Partial<{ readonly frozen: Frozen; readonly recent: RecentRows }>;
+
 class LevelView implements StoreView {
   readonly #database: Database;
   readonly #namespace: string;
-  readonly #frozen: Frozen | undefined;
+  readonly #source: Source;
 
-  constructor(database: Database, namespace: string, frozen: Frozen | undefined) {
+  constructor(database: Database, namespace: string, source: Source) {
     this.#database = database;
     this.#namespace = namespace;
-    this.#frozen = frozen;
+    this.#source = source;
   }
 
   async get(keys: readonly Bytes[]): Promise<(Buffer | undefined)[]> {
     const names = keys.map((key) => valueName(this.#namespace, key));
+    const known = this.#source.recent?.get(names);
+    if (known !== undefined) return known.map((stored) => stored && fromStored(stored));
     const rows = await this.#read((snapshot) => this.#database.getMany(names, snapshot));
     return names.map((name) => {
       const stored = rows.get(name);
@@ -87,11 +96,11 @@ class LevelView implements StoreView {
   }
 
   close(): void {
-    this.#frozen?.snapshot.close().catch(() => {});
+    this.#source.frozen?.snapshot.close().catch(() => {});
   }
 
   #read<T>(read: (snapshot: Snapshot | undefined) => Promise<T>): Promise<T> {
-    const frozen = this.#frozen;
+    const { frozen } = this.#source;
     if (frozen === undefined) return read(undefined);
     if (!frozen.isValid()) return Promise.reject(lostSnapshot());
     return read(frozen.snapshot).catch((error: unknown) => {

@@ -150,8 +150,14 @@ export class LevelStore extends LevelMover {
     this.#database = database;
     this.#commits = commits;
     this.epochs = epochs;
-    const commit = (change: Change, writer: Writer): Promise<void> =>
-      this.#commit(...this.#jobOf(change, [writer]));
+    const commit = (change: Change, writer: Writer): Promise<void> => {
+      const [write, job] = this.#jobOf(change, [writer]);
+      const addTo = (batch: Batch): void => {
+        job.addTo(batch);
+        batch.stateNames.push(...job.names);
+      };
+      return this.#commit(write, { names: job.names, addTo });
+    };
     STATE_STORES.set(this, new LevelState(database, commits, commit));
   }
 

@@ -229,13 +229,13 @@ test("a response waits for the copies, and the proxy finds the receipt of a kill
 test("flags and keyspaces that do not fit are refused by name", async () => {
   const [stateful, plain] = [await newKeyspace(), await newKeyspace("--replicas 1")];
   const base = `sidecar x --key-path /k/:key --listen ${await freeAddress()} --keyspace`;
-  const own = `--data-dir ${freshFolder()} --upstream 127.0.0.1:1`;
+  const own = `--data-dir unused --upstream 127.0.0.1:1`;
   const cases = {
     [`${stateful} --state --upstream 127.0.0.1:1`]: "Give --data-dir",
     [`${stateful} --memory keep ${own}`]: `keyspace ${stateful} has state`,
     [`${stateful} --memory keep --replicas 3 ${own}`]: "--replicas has no effect without --state",
     [`${plain} --state ${own}`]: "was created without state",
-    [`new --state --replicas 2 --data-dir ${freshFolder()} -- true`]: "--min-in-sync",
+    [`new --state --replicas 2 --data-dir unused -- true`]: "--min-in-sync",
   };
   for (const [flags, message] of Object.entries(cases)) {
     const { exit, stderr } = await verbs.run(`${base} ${flags}`);
