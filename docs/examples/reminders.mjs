@@ -52,4 +52,4 @@ async function serve({ body, state }, { method, url }) {
 
 server.on("request", node.http(serve));
 const gateway = cadastre.gateway({ keyspace: "reminders", key: "/users/:key" });
-http.createServer(gateway).listen(port, "127.0.0.1", () => console.log(`listening on ${port}`));
+http.createServer(gateway).listen(port, "127.0.0.1");

@@ -19,6 +19,7 @@ export const PAGES: readonly string[] = [...GUIDES, ...pagesIn(["reference", "in
 export const TOURED_GUIDES: readonly string[] = [
   "build/http-services.md",
   "build/replicated-data.md",
+  "build/state.md",
   "build/workers.md",
   "reference/keys.md",
 ];

@@ -155,6 +155,18 @@ export function httpResponder<Request extends ServedRequest>(
       },
     );
   };
+  return entering(path, serve);
+}
+
+function entering<Request extends ServedRequest>(
+  path: RequestPath,
+  serve: (
+    request: Request,
+    stream: Readable,
+    patience: Patience,
+    arrivedAtMs: number,
+  ) => Promise<Result<HttpResponse, Refusal>>,
+): (request: Request, stream: Readable) => Promise<HttpResponse> {
   const onThrown = (error: unknown): HttpResponse => responseOf(path.failure(error));
   return (request, stream) => {
     const patience = patienceOf(request);

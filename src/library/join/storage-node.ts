@@ -57,7 +57,7 @@ import type { RequestContext, RunOptions, Some, StateContext } from "../request/
 import { type AlarmHandler, Alarms } from "../node/state/alarms.ts";
 import { type States, statesOf } from "../node/state/states.ts";
 import type { Timers } from "../client/ports.ts";
-import type { Mover } from "../replication/mover.ts";
+import type { Moving } from "../node/moving/attach-mover.ts";
 import { RequestPath } from "../node/request-path.ts";
 import { shownError } from "../observe/shown-error.ts";
 import { callInChain, isInChain } from "../request/call-chain.ts";
@@ -79,7 +79,7 @@ export interface NodeInsides extends Pick<NodeParts, "keyspaces">, Pick<NodeHook
 export interface NodeState {
   readonly states: States;
   readonly alarms: Alarms;
-  readonly mover: Mover;
+  readonly mover: Moving["mover"];
   readonly timers: Timers;
 }
 

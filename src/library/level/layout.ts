@@ -1,13 +1,11 @@
 /**
  * The stored form of a LevelStore. A "name" is a LevelDB key:
- *
  *   value/<namespace>/<key in hex>   a zero byte, then the value
  *   log/<position in 16 digits>      a zero byte, then the change log's record
  *   epoch/<keyspace and span>        a fencing high-water mark, as text
  *   receipt/<namespace>/<key in hex>/<id>   the table's time in ms as a double, then the result
  *   receipt-clock                    the table's time, its horizon and a serial, as three doubles
- *   alarm/<namespace>/<time and key in hex>   a zero byte, then that alarm's value
- *   alarm-serial                     the damage since which that index was made, as a double
+ *   alarm/<namespace>/<time and key in hex>   that alarm's stored value; see also ALARM_SERIAL
  *   batches                          how many batches were written, as a double
  *   witness/<namespace>/<key in hex> the checksum of that value, for the keyspaces' namespaces
  *   known/<name>                     the damage since which that row was written, as a double
@@ -33,6 +31,7 @@ export const ALL_BOUNDS: Bounds = { gte: "", lt: "~" };
 export const USER_BOUNDS: Bounds = { gte: "value/$", lt: "value0" };
 export const WITNESS_BOUNDS: Bounds = { gte: "witness/", lt: "witness0" };
 export const ALARM_BOUNDS: Bounds = { gte: "alarm/", lt: "alarm0" };
+/** The damage since which the index of alarms was made, as a double. */
 export const ALARM_SERIAL = "alarm-serial";
 export const BATCH_COUNT = "batches";
 export const LOG_BOUNDS: Bounds = { gte: "log/", lt: "log0" };

@@ -7,7 +7,7 @@ import { checkLimits } from "../request/errors.ts";
 import { nextHeaders } from "../http/scan.ts";
 import { partialReceipt } from "../node/moving/receipts.ts";
 import { noteGet, noteScan } from "../node/moving/store-reads.ts";
-import { fenceWrite, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
+import { checkNoState, fenceWrite, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
 import type { RequestContext } from "../request/context.ts";
 import { type Writer, WRITERS } from "../node/writer.ts";
 import { RunningHandler } from "../request/running-handler.ts";
@@ -42,7 +42,7 @@ import {
 } from "./requests.ts";
 import { LevelState } from "./state.ts";
 import { Turns } from "../node/turns.ts";
-import { checkNoState, STATE_STORES } from "../node/state/state-store.ts";
+import { STATE_STORES } from "../node/state/state-store.ts";
 
 const LOG_BYTES = 32 * 1024 * 1024;
 const RETENTION_MS = 300_000;

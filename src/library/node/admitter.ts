@@ -19,7 +19,13 @@ import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
 import type { RangeEntry } from "./ranges/range-entry.ts";
-import { overwrite, type RequestContext, type RunOptions, type Some, type StateContext } from "../request/context.ts";
+import {
+  overwrite,
+  type RequestContext,
+  type RunOptions,
+  type Some,
+  type StateContext,
+} from "../request/context.ts";
 import { NO_STATE } from "../request/key-state.ts";
 import { WRITERS } from "./writer.ts";
 import type { SecretCheck } from "../fence/load/secret-keys.ts";

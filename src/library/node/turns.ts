@@ -1,7 +1,7 @@
 /**
- * The turns of keys, for the ready store and for state (law 56, decision 0129). A request that may write takes its
- * keys' turns at its first read, and keeps each until its write is queued or its handler ends. All
- * other writes to those keys wait meanwhile, so none comes between the read and the write.
+ * The turns of keys, for the ready store and for state (law 56, decision 0129). A request that may
+ * write takes its keys' turns at its first read, and keeps each until its write is queued or its
+ * handler ends. All other writes to those keys wait meanwhile, so none comes in between.
  *
  * A key has a line only while some request has its turn. A write to any other key passes at once.
  */

@@ -34,7 +34,7 @@ export interface KeyState {
   delete(row: string): void;
   /** One page of the key's rows. */
   list(options?: ListOptions): Promise<RowPage>;
-  /** Has `node.alarm` run for this key at a time such as `Date.now() + 1000`. A key has one alarm. */
+  /** Has `node.alarm` run for this key at a time such as `Date.now() + 1000`, and at no other. */
   setAlarm(atMs: number): void;
   /** Deletes the key's alarm, if it has one. */
   deleteAlarm(): void;

@@ -18,7 +18,8 @@ import {
   type Receipt,
   type SnapshotPage,
 } from "../../library/replication/range-mover.ts";
-import { checkNoState, STATE_STORES } from "../../library/node/state/state-store.ts";
+import { checkNoState } from "../../library/node/moving/write-fence.ts";
+import { STATE_STORES } from "../../library/node/state/state-store.ts";
 import { entriesIn, MemoryState, pageOf } from "./memory-state.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<

@@ -83,6 +83,7 @@ test.each(Object.entries(SPECS))(
     const manual = [
       "build/library",
       "build/replicated-data",
+      "build/state",
       "build/timeouts",
       "reference/replication",
       "reference/routing",
@@ -103,6 +104,7 @@ test.each(Object.entries(SPECS))(
       "apple,lime\n",
       "failed over\n",
       "counted\n",
+      "expired\n",
       "10 s\n2 s\n",
       "apple,lime,plum\n",
       "green\n",

@@ -10,7 +10,7 @@ export interface Served {
   readonly response: ServerResponse;
   readonly body: Buffer;
   /** Calls the request's `cadastre-state` URL. */
-  readonly state: (method: string, path: string, body?: BodyInit) => Promise<Response>;
+  readonly state: (method: string, path: string, body?: string | Uint8Array) => Promise<Response>;
 }
 
 export async function count({ request, state }: Served): Promise<string> {

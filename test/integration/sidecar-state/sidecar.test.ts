@@ -1,12 +1,12 @@
 // `cadastre sidecar --state` as a real process, with a service that each test scripts.
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { eventually } from "../../cli/sidecar/support.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
+import { holdFor } from "../../kit/processes/waiting.ts";
 import { there } from "../../kit/there.ts";
 import { count, type Served, StateService } from "./service.ts";
 
@@ -138,7 +138,7 @@ test("a response that changes nothing streams, and a WebSocket gets no state", a
   rest.resolve("");
   expect(await ask("GET", async () => Buffer.alloc(8 * MIB, "x"))).toHaveLength(4 + 8 * MIB);
   new WebSocketServer({ server: service.server }).on("connection", (socket, { headers }) =>
-    socket.send(`${headers["cadastre-key"]} ${headers["cadastre-state"]}`),
+    socket.send([headers["cadastre-key"], headers["cadastre-state"]].map(String).join(" ")),
   );
   const socket = new WebSocket(`ws://${listen}/k/ada`);
   expect(String((await once(socket, "message"))[0])).toBe("ada undefined");
@@ -182,7 +182,7 @@ test("with --repeatable, a POST whose service has died runs again", async () => 
 test("a write whose caller has left is committed, and its repeat gets the response", async () => {
   const { ask, send, service } = await start();
   const leaving = new AbortController();
-  service.handle = async (served) => (leaving.abort(), await sleep(300), count(served));
+  service.handle = async (served) => (leaving.abort(), await holdFor(300), count(served));
   await send("POST", { ...withId("one"), signal: leaving.signal }).catch(() => {});
   expect(await ask("POST", count, withId("one"))).toBe("200 1");
   expect(service.heard).toHaveLength(1);
@@ -207,7 +207,7 @@ test("an alarm is a request, which no caller can forge, and only success ends it
 
 test("a response waits for the copies, and the proxy finds the receipt of a killed owner", async () => {
   const keyspace = await newKeyspace("--state --replicas 3 --lease 3s");
-  const all = await Promise.all([..."abc"].map((id) => start(keyspace, "", id)));
+  const all = await Promise.all(["a", "b", "c"].map((id) => start(keyspace, "", id)));
   await eventually(async () => {
     const json = await verbs.must(`range list --keyspace ${keyspace} -o json`);
     expect(json.match(/"inSync": ?true/g)).toHaveLength(3);
@@ -217,7 +217,7 @@ test("a response waits for the copies, and the proxy finds the receipt of a kill
   const [front, frozen] = all.filter((one) => one !== owner) as [typeof owner, typeof owner];
   owner.service.handle = async (served) => {
     frozen.child.kill("SIGSTOP");
-    setTimeout(() => [owner.child.kill("SIGKILL"), frozen.child.kill("SIGCONT")], 1_000);
+    void holdFor(1_000).then(() => [owner.child.kill("SIGKILL"), frozen.child.kill("SIGCONT")]);
     return count(served);
   };
   const response = await front.send("POST", { body: "x" });

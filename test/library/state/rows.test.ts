@@ -127,8 +127,11 @@ describe.each(STORES)("a request on the %s store", (kind) => {
       const { text } = await world.post(async ({ state }) => {
         for (let count = 0; count < 6; count++) {
           const name = pick(parts) + pick(["", ...parts]);
-          if (prng.nextFraction() < 0.4) (state.delete(name), model.delete(name));
-          else (state.put(name, `${round}`), model.set(name, `${round}`));
+          const value = prng.nextFraction() < 0.4 ? undefined : `${round}`;
+          if (value === undefined) state.delete(name);
+          else state.put(name, value);
+          if (value === undefined) model.delete(name);
+          else model.set(name, value);
         }
         const listed = [];
         let after: string | undefined;
@@ -178,7 +181,10 @@ test.each<[string, (state: KeyState) => unknown]>([
   ["a row's name is empty", (state) => state.get("")],
   ["half of a surrogate pair", (state) => state.delete("\ud800")],
   ["a row's value exceeds 1 MiB", (state) => state.put("a", new Uint8Array(MIB + 1))],
-  ["writes exceeds 4 MiB", (state) => [..."abcd"].map((one) => state.put(one, "x".repeat(MIB)))],
+  [
+    "writes exceeds 4 MiB",
+    (state) => ["a", "b", "c", "d"].map((one) => state.put(one, "x".repeat(MIB))),
+  ],
   ["over 1000 rows", (state) => Array.from({ length: 1_000 }, (_, n) => state.delete(`r${n}`))],
   ["limit is not a whole number", (state) => state.list({ limit: 1_001 })],
   ["the alarm's time is not valid", (state) => state.setAlarm(NaN)],
@@ -221,13 +227,13 @@ test("a key that has reached its size takes no more, and can still shrink", asyn
 test("a replica answers a stale read from its own snapshot", async () => {
   const world = await StateWorld.start("level", "abc", { replicas: 3 });
   await world.write({ a: "1" });
-  const path = world.pathOf(async ({ state }, id) => `${id} ${await state.get("a")}`);
+  const path = world.pathOf(async ({ state }, id) => `${id} ${String(await state.get("a"))}`);
   const seen = new Set<string>();
   for (let count = 0; count < 30; count++) {
     const response = await world.routes.fetch("k", { path, maxStalenessMs: 5_000 });
     seen.add(await response.text());
   }
-  expect([...seen].toSorted()).toEqual(["a 1", "b 1", "c 1"]);
+  expect(seen).toEqual(new Set(["a 1", "b 1", "c 1"]));
 });
 
 test("the store's own calls are refused by name", async () => {

@@ -151,7 +151,8 @@ export class StateRequest extends ServiceRequest {
     const handle = async (): Promise<void> => {
       const version = await open.version();
       const run = (): Promise<void> => this.#exchange(open, version, send);
-      await runWithReceipt(mover, operation, contexts, run, (result) => this.#replay(result));
+      const replay = (result: unknown): Promise<void> => this.#replay(result);
+      await runWithReceipt<unknown>(mover, operation, contexts, run, replay);
     };
     await running.run(handle).finally(() => open.close());
     if (this.isOver) return;

@@ -174,7 +174,16 @@ function checkLocal({ namespace, writers }: Write, fence: WriteFence | undefined
     : new Rejection("INVALID", message);
 }
 
-export function keyspaceOf(namespace: string): string {
+/** A store's own calls would bypass the keys' turns and versions, and misread their entries. */
+export function checkNoState(store: object, namespace: string): void {
+  const name = keyspaceOf(namespace);
+  if (WRITE_FENCES.get(store)?.keyspaces.get(name)?.hasState !== true) return;
+  throw new Error(
+    `keyspace ${name} has state, so the store's own calls cannot be used in it; use context.state`,
+  );
+}
+
+function keyspaceOf(namespace: string): string {
   const floorAt = namespace.indexOf("@");
   return floorAt < 0 ? namespace : namespace.slice(0, floorAt);
 }

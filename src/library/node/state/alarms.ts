@@ -190,8 +190,8 @@ export class Alarms implements RangeParticipant {
     if (failure === undefined || host.clock.nowMs() - this.#warnedAtMs < REPORT_MS) return;
     this.#warnedAtMs = host.clock.nowMs();
     const { delayMs, error: cause } = failure;
-    const what = `an alarm in keyspace ${keyspace} has failed, and runs again in ${delayMs / 1_000} s`;
-    warn(new Error(`${what}: ${cause.message}`, { cause }));
+    const what = `an alarm in keyspace ${keyspace} has failed`;
+    warn(new Error(`${what}, and runs again in ${delayMs / 1_000} s: ${cause.message}`, { cause }));
   }
 
   #reportSoon(): void {

@@ -37,12 +37,12 @@ export interface ScheduleParts {
   readonly wall: WallClock;
   readonly stopped: AbortSignal;
   /** undefined: no alarm may run now. */
-  read(from: string, limit: number): Promise<readonly IndexedAlarm[] | undefined>;
-  isOwn(alarm: IndexedAlarm): boolean;
+  readonly read: (from: string, limit: number) => Promise<readonly IndexedAlarm[] | undefined>;
+  readonly isOwn: (alarm: IndexedAlarm) => boolean;
   /** It never rejects. */
-  run(alarm: IndexedAlarm): Promise<RunEnd>;
+  readonly run: (alarm: IndexedAlarm) => Promise<RunEnd>;
   /** `failing` has changed, through this failure if there is one. */
-  onFailing(failure: Failing | undefined): void;
+  readonly onFailing: (failure: Failing | undefined) => void;
 }
 
 export class Schedule {

@@ -6,7 +6,6 @@
 import type { Bytes } from "../../../common/base/bytes.ts";
 import type { Span } from "../../../common/base/span.ts";
 import type { Change, SnapshotPage } from "../../replication/range-mover.ts";
-import { keyspaceOf, WRITE_FENCES } from "../moving/write-fence.ts";
 import type { Writer } from "../writer.ts";
 import type { IndexedAlarm } from "./entries.ts";
 
@@ -39,12 +38,3 @@ export interface StateStore {
 
 /** By the object that a program passes to `join` as its mover. */
 export const STATE_STORES: WeakMap<object, StateStore> = new WeakMap();
-
-/** A store's own calls would bypass the keys' turns and versions, and misread their entries. */
-export function checkNoState(store: object, namespace: string): void {
-  const name = keyspaceOf(namespace);
-  if (WRITE_FENCES.get(store)?.keyspaces.get(name)?.hasState !== true) return;
-  throw new Error(
-    `keyspace ${name} has state, so the store's own calls cannot be used in it; use context.state`,
-  );
-}

@@ -47,7 +47,7 @@ export class States {
   readonly parts: StatesParts;
   /** A nested run must not share its parent's turn, because it would not see the parent's draft. */
   readonly turns: Turns = new Turns({ isShared: false, advice: "do not await one of the calls" });
-  /** By the name of the turn. A holder that has lost its lease leaves before its write has ended. */
+  /** By turn. A holder that has lost its lease leaves before its write has ended. */
   readonly committing: Map<string, Promise<unknown>> = new Map();
   /** How often a key's last state has been deleted here. */
   emptiedCount = 0;
@@ -67,7 +67,7 @@ export class States {
     return `${this.origin}.${(++this.#serial).toString(36)}`;
   }
 
-  /** The caller must close the result. A request that may write passes its admission as `writer`. */
+  /** The caller must close the result. A request that may write is its own `writer`. */
   open(context: RequestContext, writer: Writer | undefined): OpenState {
     const { keyspaces } = this.parts;
     if (keyspaces.get(context.keyspace)?.isImporting !== true)

@@ -3,7 +3,7 @@
  * service, and tells the table of operations how the call has ended.
  */
 
-import { failed, type Result } from "../../../common/base/result.ts";
+import { failed, ok, type Result } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import { type CheckedClaim, keyToHeader } from "../../request/claim.ts";
 import { localRefusal } from "../../client/errors.ts";
@@ -56,22 +56,15 @@ export class Owner {
     waiter?: Waiter,
     mayWait = true,
   ): Promise<Result<undefined, Refusal>> {
-    const { operations, path, proxyIndex, repeatable } = this.#parts;
+    const { path, repeatable } = this.#parts;
     const { caller, method, request } = call;
-    const { key, keyspace, operationId } = claim;
+    const { key, keyspace } = claim;
     const scope = routeOf(call);
     const mayRepeat = call.isIdempotent || repeatable;
     const hasState = this.service.hasState === true;
-    let operation: ProxiedOperation | undefined;
-    if (operationId !== undefined && call.isOperation) {
-      const name = digestOf(`${proxyIndex} ${operationId} ${scope} ${keyToHeader(key)}`);
-      const begun = operations.beginProxied(
-        { name, caller },
-        { isFromRoutes: call.from === "routes", mayRepeat, hasReceipts: hasState },
-      );
-      if (!begun.ok) return Promise.resolve(begun);
-      operation = begun.value;
-    }
+    const begun = this.#begin(call, claim);
+    if (!begun.ok) return Promise.resolve(begun);
+    const operation = begun.value;
     const isAbandoned = (): boolean => call.isClosed || waiter?.isAbandoned === true;
     const readOnly = isReadMethod(method);
     const arrival = { headers: request.headers, claim: { keyspace, key } };
@@ -121,6 +114,24 @@ export class Owner {
       if (operation.isAnswered && isOpen) call.afterUpstream = () => this.#end(call, operation);
       else this.#end(call, operation);
     });
+  }
+
+  /** undefined: nobody could repeat the call. */
+  #begin(
+    call: Call,
+    { key, operationId }: CheckedClaim,
+  ): Result<ProxiedOperation | undefined, Refusal> {
+    if (operationId === undefined || !call.isOperation) return ok(undefined);
+    const { operations, proxyIndex, repeatable } = this.#parts;
+    const name = digestOf(`${proxyIndex} ${operationId} ${routeOf(call)} ${keyToHeader(key)}`);
+    return operations.beginProxied(
+      { name, caller: call.caller },
+      {
+        isFromRoutes: call.from === "routes",
+        mayRepeat: call.isIdempotent || repeatable,
+        hasReceipts: this.service.hasState,
+      },
+    );
   }
 
   #end(call: Call, operation: ProxiedOperation): void {
