@@ -9,8 +9,9 @@ import { Pool } from "undici";
 const [port, servicePort] = process.argv.slice(2, 4).map(Number);
 const host = "127.0.0.1";
 const POOL_OPTIONS = { headersTimeout: 0, bodyTimeout: 0, keepAliveTimeout: 600_000 };
-// Connections stay open while the other contestant has its turn.
-const SERVER_OPTIONS = { keepAliveTimeout: 0 };
+// Connections stay open while the other contestant has its turn. A service that states no timeout,
+// unlike Node's default, would get a new connection from its sidecar for each POST.
+const SERVER_OPTIONS = { keepAliveTimeout: 600_000 };
 
 function exchange(pool, options) {
   return new Promise((resolve, reject) => {

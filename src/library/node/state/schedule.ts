@@ -112,6 +112,8 @@ export class Schedule {
     for (const alarm of page ?? []) {
       if (alarm.amount > wall.nowMs()) {
         nextAtMs = alarm.amount;
+        // The next read need not step over the rows of replaced alarms again.
+        this.#cursor = alarm.mark;
         break;
       }
       this.#cursor = `${alarm.mark}\0`;
