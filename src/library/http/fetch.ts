@@ -7,7 +7,9 @@
 import { STATUS_CODES } from "node:http";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
+import { processTimers } from "../client/grpc/process-time.ts";
 import { httpToSignal } from "../client/http-signals.ts";
+import type { Timers } from "../client/ports.ts";
 import type { AttemptControl, Destination } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import type { Reason } from "../../common/wire/errors.ts";
@@ -38,6 +40,8 @@ const TOO_MANY_REQUESTS = 429;
 export interface Transport<Value> {
   readonly present: Presenter<Value>;
   readonly agent: NodeAgent;
+  /** Those of the client, in whose time the attempt's timeout is given. Default: real time. */
+  readonly timers?: Timers | undefined;
   readonly maxResponseBytes: number;
   /** Leaves a compressed body as it is, for a response that is passed on. */
   readonly isRaw?: boolean;
@@ -72,7 +76,7 @@ export function sendRequest<Value>(
     const headers = headersOf(endpoint, claim, timeoutMs, request, to.proof);
     if (transport.openStream !== undefined) headers.push(STREAM_HEADER, "1");
     const reader = new ResponseReader(transport, { address, method }, control, (attempt) => {
-      clearTimeout(timer);
+      cancel();
       if (!reader.isStreaming) exchange.abort();
       resolve(attempt);
     });
@@ -84,7 +88,7 @@ export function sendRequest<Value>(
     );
     reader.source = exchange;
     exchange.start();
-    const timer = setTimeout(() => reader.timeOut(), timeoutMs);
+    const cancel = (transport.timers ?? processTimers).after(timeoutMs, () => reader.timeOut());
     control?.onAbandoned(() => reader.giveUp("abandoned"));
   });
 }

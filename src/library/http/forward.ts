@@ -4,6 +4,7 @@
  */
 
 import { ok } from "../../common/base/result.ts";
+import type { Timers } from "../client/ports.ts";
 import { PROOF_HEADER } from "../request/caller-proof.ts";
 import type { HttpForwarder } from "./answer.ts";
 import type { NodeAgent } from "../http-client/node-agent.ts";
@@ -21,9 +22,10 @@ const HOP_HEADERS: ReadonlySet<string> = new Set([
   "host",
 ]);
 
-export function httpForwarder(agent: NodeAgent, senders: Senders): HttpForwarder {
+export function httpForwarder(agent: NodeAgent, senders: Senders, timers?: Timers): HttpForwarder {
   const transport = {
     agent,
+    timers,
     maxResponseBytes: RESPONSE_BYTES_MAX,
     isRaw: true,
     present: toWebResponse,

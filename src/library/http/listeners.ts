@@ -24,7 +24,8 @@ export function httpNodeOf(
 ): HttpNode {
   const { host, measures, path, warn } = parts;
   const senders = new Senders(host);
-  return { path, forward: httpForwarder(host.agent, senders), senders, measures, warn };
+  const forward = httpForwarder(host.agent, senders, host.timers);
+  return { path, forward, senders, measures, warn };
 }
 
 export function httpListener(

@@ -301,7 +301,8 @@ export class Routes {
 
   #transport<Value>(present: Presenter<Value>): Transport<Value> {
     Routes.overHttp(this);
-    return { agent: this.#host.agent, maxResponseBytes: this.#maxResponseBytes, present };
+    const { agent, timers } = this.#host;
+    return { agent, timers, maxResponseBytes: this.#maxResponseBytes, present };
   }
 
   #route<Value>(
