@@ -118,7 +118,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     const path = new RequestPath({ ...parts, moving, operations, queue, states, warn });
     this.#path = path;
     if (states !== undefined && moving !== undefined) {
-      const alarms = new Alarms({ ...parts, states, path, warn });
+      const alarms = new Alarms({ ...parts, mover: moving.mover, states, path, warn });
       parts.life.ranges.add(alarms);
       this.#state = { states, alarms, mover: moving.mover, timers: host.timers };
     }

@@ -6,8 +6,9 @@
 
 import { linkAborts, sleep } from "../../client/wait.ts";
 import type { ParticipantEntry, RangeParticipant } from "../../fence/participant.ts";
+import type { Mover } from "../../replication/mover.ts";
 import { namespaceOf } from "../../replication/range-mover.ts";
-import type { StateContext } from "../../request/context.ts";
+import { Rejection, type StateContext } from "../../request/context.ts";
 import { toError } from "../../request/errors.ts";
 import type { NodeParts } from "../open-node.ts";
 import type { RequestPath } from "../request-path.ts";
@@ -28,6 +29,7 @@ export type AlarmRunner = (context: StateContext, open: OpenState) => unknown;
 
 interface Parts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "stopped"> {
   readonly states: States;
+  readonly mover: Pick<Mover, "replicate">;
   readonly path: RequestPath;
   readonly warn: (error: unknown) => void;
 }
@@ -157,6 +159,9 @@ export class Alarms implements RangeParticipant {
   ): Promise<void> {
     const draft = open.open();
     if ((await draft.storedAlarm())?.version !== version) return;
+    // A failover could still lose the write that has set the alarm, but not the handler's effects.
+    if (!(await this.#parts.mover.replicate([context.fenceToken], true)))
+      throw new Rejection("UNCERTAIN", "the range's replicas have not confirmed the alarm");
     draft.setAlarm(undefined);
     // The writes that the handler sends to other keys then have the same ids in every run.
     Object.assign(context, { operationId: `alarm:${version}` });
