@@ -14,6 +14,7 @@ import { missing, newCoverage } from "./runner/coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { INCOMING_COVERAGE } from "./data/fleet/incoming/rounds.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
+import { STATE_COVERAGE } from "./data/state/profile.ts";
 import { TOOL_COVERAGE } from "./data/tools/profile.ts";
 import { HEARTBEAT_COVERAGE } from "./heartbeats/coverage.ts";
 import { minimise } from "./runner/minimise.ts";
@@ -43,6 +44,7 @@ const DEMANDED: Readonly<Record<string, readonly string[]>> = {
   fleet: INCOMING_COVERAGE,
   heartbeats: HEARTBEAT_COVERAGE,
   "tool-copies": TOOL_COVERAGE,
+  state: STATE_COVERAGE,
 };
 const LOGS_PRINTED = 3;
 const PROGRESS_MS = 10_000;

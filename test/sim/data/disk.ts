@@ -6,12 +6,20 @@
 import type { Prng } from "../../../src/common/base/prng.ts";
 import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
 import type { NodeData } from "../../../src/library/fence/stores/node-data.ts";
+import { fenceWrite, WRITE_FENCES } from "../../../src/library/node/moving/write-fence.ts";
+import {
+  STATE_STORES,
+  type StateStore,
+  type StoreView,
+} from "../../../src/library/node/state/state-store.ts";
 import type {
   Change,
   DataRange,
   RangeMover,
 } from "../../../src/library/replication/range-mover.ts";
+import { Rejection } from "../../../src/library/request/context.ts";
 import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
+import { there } from "../../kit/there.ts";
 import type { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import { TabledStore } from "../../library/replication/tabled-store.ts";
 import { type Events, show } from "./events.ts";
@@ -122,7 +130,7 @@ export class Disk {
     const synced = (work: () => Promise<void>): Promise<void> =>
       this.syncMs > 0 ? this.sync(clock).then(() => read(work)) : read(work);
     const table = () => (this.store as TabledStore).receiptTable;
-    return {
+    const mover: RangeMover = {
       receiptTable: table() && {
         get: (...args) => read(() => table().get(...args)),
         page: (...args) => read(() => table().page(...args)),
@@ -141,6 +149,35 @@ export class Disk {
         }),
       receipt: (id) => read((store) => store.receipt(id)),
       sizeBytes: (range) => read((store) => store.sizeBytes(range)),
+    };
+    STATE_STORES.set(mover, this.#stateOf(mover, clock));
+    return mover;
+  }
+
+  /** As in the ready store, a commit passes the fence at once, and lands a moment later. */
+  #stateOf(mover: RangeMover, clock: ProcessClock): StateStore {
+    const inner = there(STATE_STORES.get(this.store));
+    const later = <T>(work: () => T | Promise<T>): Promise<T> =>
+      this.reach(clock).then(work).catch(asUncertain);
+    const slowed = (view: StoreView): StoreView => ({
+      get: (...args) => later(() => view.get(...args)),
+      page: (...args) => later(() => view.page(...args)),
+      close: () => view.close(),
+    });
+    return {
+      set onAlarm(listener: StateStore["onAlarm"]) {
+        inner.onAlarm = listener;
+      },
+      view: (...args) => inner.view(...args).then(slowed),
+      snapshot: (...args) => inner.snapshot(...args).then(slowed),
+      alarms: (...args) => later(() => inner.alarms(...args)),
+      commit: async (change, writer) => {
+        const keys = change.entries.map(({ key }) => key);
+        const write = { namespace: change.namespace, keys, writers: [writer] };
+        const synced = Promise.withResolvers<void>();
+        fenceWrite(write, WRITE_FENCES.get(mover), synced.promise);
+        await later(() => this.write(change)).finally(synced.resolve);
+      },
     };
   }
 
@@ -181,6 +218,11 @@ export class Disk {
     this.#world.events.detail(() => `disk ${this.#id} throws`);
     throw new DiskError(`the disk of ${this.#id} is ${this.failure}`);
   }
+}
+
+/** The ready store reports its failures in this way. */
+function asUncertain(error: unknown): never {
+  throw error instanceof DiskError ? new Rejection("UNCERTAIN", error.message) : error;
 }
 
 function newStore({ hasTable, logBytes }: DiskOptions): MemoryStore {

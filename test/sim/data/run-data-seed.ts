@@ -10,6 +10,7 @@ import { mixedProfile } from "./mixed-profile.ts";
 import { moveProfile } from "./move-profile.ts";
 import { slowProfile } from "./slow/slow-profile.ts";
 import { splitProfile } from "./split-profile.ts";
+import { stateProfile } from "./state/profile.ts";
 import { toolProfile } from "./tools/profile.ts";
 import { DataWorld, type Profile } from "./world.ts";
 
@@ -25,6 +26,7 @@ const PROFILES: Readonly<Record<ProfileName, (seed: number) => Profile>> = {
   fleet: fleetProfile,
   heartbeats: heartbeatProfile,
   "tool-copies": toolProfile,
+  state: stateProfile,
   apps: appProfile,
   moves: moveProfile,
   splits: (seed) => splitProfile(seed, 3),

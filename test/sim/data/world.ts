@@ -15,6 +15,7 @@ import type { ServerChannel } from "../../../src/library/client/channel.ts";
 import { localRefusal } from "../../../src/library/client/errors.ts";
 import type { MoverLimits } from "../../../src/library/replication/limits.ts";
 import type { OpenTransfer } from "../../../src/library/replication/ports.ts";
+import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
 import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";
 import { ProcessClock } from "../../kit/virtual/process-clock.ts";
 import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
@@ -51,6 +52,8 @@ export interface WorldOptions extends VirtualClusterOptions, DiskOptions, TraceO
   readonly patienceMs?: number;
   /** Draws the rate of the clock of a server's or a node's process. Default: 1. */
   readonly rateOf?: () => number;
+  /** How far a node's wall clock is ahead of true time. Default: 0. */
+  readonly wallAheadMsOf?: (id: string) => number;
 }
 
 export interface Profile {
@@ -93,6 +96,8 @@ export class DataWorld {
   /** Of all nodes, each after the node's id. */
   readonly warnings: string[] = [];
   readonly events: Events;
+  /** Carries the requests of `routes.request`. The cuts of `links` do not apply to it. */
+  readonly http: MemoryHttp = new MemoryHttp();
   readonly links: Links = new Links(this);
   readonly map: MapChecks = new MapChecks(this);
   readonly pacer: Pacer;
@@ -128,6 +133,10 @@ export class DataWorld {
 
   get nodeIds(): string[] {
     return [...this.disks.keys()].filter((id) => !this.lostIds.has(id));
+  }
+
+  wallMsOf(id: string): number {
+    return this.nowMs + (this.options.wallAheadMsOf?.(id) ?? 0);
   }
 
   clockOf(id: ServerId): ProcessClock {
@@ -268,6 +277,8 @@ export class DataWorld {
     return cadastreOf(client, clock, {
       openNodeData: async (name) => (this.workerDisks.get(name) ?? this.diskOf(id)).openDirectory(),
       openTransfer,
+      agent: this.http.agent(),
+      wall: { nowMs: () => this.wallMsOf(id), fromDate: (atMs) => atMs },
       moverLimits: this.options.limits,
     });
   }

@@ -12,7 +12,8 @@ export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
   " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet" +
-  " | --heartbeats | --tool-copies] [--gray | --overload [--fault NAME] [--severity N]]" +
+  " | --heartbeats | --tool-copies | --state]" +
+  " [--gray | --overload [--fault NAME] [--severity N]]" +
   " [--waits [--fault NAME]] [--planner]" +
   " [--trace TEXT,...] [--json FILE]";
 
@@ -27,6 +28,7 @@ const PROFILE_NAMES = [
   "fleet",
   "heartbeats",
   "tool-copies",
+  "state",
 ] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
 const FLAGS = [...PROFILE_NAMES, "gray", "waits", "overload", "planner"] as const;

@@ -134,7 +134,8 @@ export class MapChecks {
     this.#before.set(name, range);
     must(range.epoch >= before.epoch, EPOCHS_RISE, `${name}: a lower epoch`);
     for (const [nodeId, { node }] of processes) {
-      if (nodeId === range.owner?.nodeId || node?.seat.isHeld(keyspace, key) !== true) continue;
+      if (nodeId === range.owner?.nodeId) continue;
+      if (node?.seat.isHeld(keyspace, utf8ToBytes(key)) !== true) continue;
       must(false, ONE_OWNER, `${nodeId} serves ${name}, which ${range.owner?.nodeId} owns`);
     }
     const { minInSync = 1 } = options;
