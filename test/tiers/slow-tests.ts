@@ -177,6 +177,12 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/library/client src/cli/verbs`,
     tests: "integration/drill",
   },
+  {
+    sources: `src/library/node src/library/level src/library/replication src/library/request
+      src/library/http src/library/proxy src/cli/sidecar src/cli/archive src/testing/replication
+      test/sim/data`,
+    tests: "sim/data/state/many integration/state-ledger",
+  },
   { sources: "test/bench", tests: "integration/bench" },
   {
     sources: `src/library/proxy src/library/node src/cli/sidecar src/cli/verbs/sidecar

@@ -25,7 +25,8 @@ export const LISTS = {
     integration/deploy/helm-rollout integration/deploy/kube-apiserver integration/deploy/systemd
     integration/history
     integration/members/operators-path integration/sidecar-load integration/soak integration/stop
-    integration/storage/real-disks integration/watchers integration/drill`,
+    integration/storage/real-disks integration/watchers integration/drill
+    integration/state-ledger`,
   /** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */
   cores: "sim/raft/raft-network",
   /** The main job on real processes, and what is most likely to differ on another Node. */
