@@ -67,8 +67,15 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
     const message = `keyspace ${keyspace.name} is not empty: it has all of this export already`;
     throw new ArchiveError("notEmpty", message, "use it as it is, or import into another one");
   }
+  if (keyspace.hasState === true && keyspace.isImporting !== true) {
+    await markImporting(context, owners, true);
+    // This tells every owner of the mark, and finds what was written until it knew.
+    await countPresent(context, owners, parts, terms.id).catch(async (error: unknown) => {
+      if (!stopped.aborted) await markImporting(context, owners, false);
+      throw error;
+    });
+  }
   terms.onWriting();
-  if (keyspace.hasState === true) await markImporting(context, owners, true);
   const onImported = counter("importing");
   await inLanes(context, isComplete ? [] : parts, (own) => {
     const ownOwners = new Owners(own, { mayImport: true });

@@ -1,10 +1,11 @@
 // Exports and imports of keyspaces with state, and the mark of an unfinished import.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { writeEntries } from "../../../src/cli/archive/blocks.ts";
 import { importData } from "../../../src/cli/archive/import.ts";
 import { partFile, writeManifest } from "../../../src/cli/archive/manifest.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { WriteFence } from "../../../src/library/node/moving/write-fence.ts";
 import { keepState } from "../../directory/server/state/keepers.ts";
 import { there } from "../../kit/there.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
@@ -23,11 +24,11 @@ const ROWS = Array.from({ length: 40 }, (_, at) => `position\0\u0001kr${100 + at
 const rowsOf = (mark: string) =>
   ROWS.map((key) => ({ key: utf8ToBytes(key), value: utf8ToBytes(mark.repeat(100_000)) }));
 
-async function start(state = true) {
+async function start(state = true, partitions = 1) {
   const world = new MoverWorld();
   world.cluster.transfers.intercept = (delivery) => world.fault(delivery) ?? delivery.deliver();
   const { directory, keyspaces } = keepState(world.cadastre.client);
-  await world.keyspace({ state, data: "local", partitions: 1 });
+  await world.keyspace({ state, data: "local", partitions });
   await world.grant(await world.start("a"));
   return {
     world,
@@ -94,6 +95,34 @@ test("a repeat that finds everything there ends the mark, and the next one is re
   expect(await isMarked()).toBe(false);
 });
 
+test("an owner that gets no batch turns requests away too", async () => {
+  const { world } = await start(true, 2);
+  const other = await world.start("b");
+  const range = there((await world.ranges()).at(-1));
+  await world.reached(await world.startMove("b", { key: range.span.startKey }), "done");
+  const stop = new AbortController();
+  beforeEachRequest(world, "importBatch", () => stop.abort());
+  await expect(importInto(world, await exportOf(true), stop.signal)).rejects.toThrow("interrupted");
+  const routes = await world.cadastre.routes("kv");
+  const key = there(["a", "b", "c", "d"].find((one) => routes.peek(one)?.nodeId === "b"));
+  const claim = { keyspace: "kv", key, epoch: there(routes.peek(key)).epoch };
+  expect(await other.run(claim, ({ state }) => state.put("a", "1"))).toMatchObject({
+    error: { message: expect.stringContaining("is being imported") as string },
+  });
+});
+
+test("a write just before the mark stops the import, which leaves no mark", async () => {
+  const { isMarked, world } = await start();
+  const { keyspaces } = world.cadastre.client;
+  const update = keyspaces.updateKeyspace.bind(keyspaces);
+  vi.spyOn(keyspaces, "updateKeyspace").mockImplementationOnce(async (...given) => {
+    await world.node("a").run(await world.claim(), ({ state }) => state.put("a", "1"));
+    return update(...given);
+  });
+  await expect(importInto(world, await exportOf(true))).rejects.toThrow("is not empty");
+  expect([await isMarked(), [...world.store("a").entries("kv")].length]).toEqual([false, 2]);
+});
+
 test("a node writes no batch without the mark", async () => {
   const { world } = await start();
   const context = await contextOf(world, await exportOf(undefined));
@@ -129,7 +158,11 @@ test("the rows of a key are exported as of one write, although they span pages",
       key: there(key),
       value: utf8ToBytes(`${count}`),
     }));
+    // The store refuses its own calls in a keyspace with state.
+    const spy = vi.spyOn(WriteFence.prototype, "keyspaces", "get");
+    spy.mockReturnValueOnce({ get: () => undefined });
     world.store("a").write({ namespace: "kv", entries });
+    spy.mockRestore();
   });
   const folder = new MemoryFolder();
   await exportFrom(world, folder);

@@ -1,5 +1,7 @@
 // `cadastre sidecar --state` as a real process, with a service that each test scripts.
 import { once } from "node:events";
+import { type IncomingMessage, request } from "node:http";
+import { text } from "node:stream/consumers";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { eventually } from "../../cli/sidecar/support.ts";
@@ -168,6 +170,31 @@ test("a repeat is answered from its receipt, and is not run without one", async 
   expect([service.heard.length, await ask("GET")]).toEqual([3, "200 1"]);
 });
 
+test("an id stands for its whole body, also if the service answers before that has come", async () => {
+  const { ask, listen, service } = await start();
+  const answered = Promise.withResolvers<void>();
+  service.server.removeAllListeners("request").on("request", ({ headers }, response) => {
+    const put = fetch(`${String(headers["cadastre-state"])}/rows/a`, { method: "PUT" });
+    void put.then(() => response.end("early", () => answered.resolve()));
+  });
+  const headers = { "cadastre-operation": "one" };
+  const upload = request(`http://${listen}/k/ada`, { method: "POST", headers });
+  upload.write("a");
+  await answered.promise.then(() => holdFor(100));
+  const answer = await once(upload.end("b".repeat(3 * MIB)), "response");
+  expect(await text(answer[0] as IncomingMessage)).toBe("early");
+  expect(await ask("POST", count, withId("one", "a"))).toMatch(/^409 .*another body/);
+  expect(await ask("POST", count, withId("one", `a${"b".repeat(3 * MIB)}`))).toBe("200 early");
+});
+
+test("a keyspace that is created again without state is not served", async () => {
+  const { ask, keyspace, service } = await start();
+  await verbs.must(`keyspace delete ${keyspace} --purge-data --force --yes`);
+  await eventually(() => verbs.must(`keyspace create ${keyspace} --kind hash --placement auto`));
+  expect(await ask("POST")).toMatch(/^400 .*created again without state/);
+  expect(service.heard).toEqual([]);
+});
+
 test("with --repeatable, a POST whose service has died runs again", async () => {
   const { ask, service } = await start(undefined, "--repeatable");
   const crashingOnce = async (served: Served) => {
@@ -241,4 +268,8 @@ test("flags and keyspaces that do not fit are refused by name", async () => {
     const { exit, stderr } = await verbs.run(`${base} ${flags}`);
     expect([exit, stderr]).toEqual([2, expect.stringContaining(message)]);
   }
+  const { address } = await StateService.start();
+  const taken = `--upstream ${address} --transfer-port ${address.replace(/.*:/, "")} --data-dir`;
+  const { stderr } = await verbs.run(`${base} ${stateful} --state ${taken}`, freshFolder());
+  expect(stderr).toMatch(/another process uses the port.*--transfer-port/);
 });

@@ -194,3 +194,20 @@ test("during an import no alarm runs and no request is served", async () => {
   await world.pass(2_000);
   expect(await world.rows()).toEqual({ count: "1" });
 });
+
+test("runs that hang leave their places to others, and show once they have taken all", async () => {
+  const world = await StateWorld.start("memory");
+  const stuck = Promise.withResolvers<void>();
+  world.onAlarm = (context) => (context.key === "sound" ? increment(context) : stuck.promise);
+  for (let n = 0; n < 100; n++) await setAlarm(world, 0, `k${n}`);
+  await setAlarm(world, 0, "sound");
+  await world.pass(12_000);
+  expect(await world.rows("sound")).toEqual({ count: "1" });
+  expect(await problems(world)).not.toContain("alarmsFail");
+  for (let n = 100; n < 300; n++) await setAlarm(world, 0, `k${n}`);
+  await world.pass(45_000);
+  expect(await problems(world)).toMatch(/256 .*hold up all other alarms"/);
+  stuck.resolve();
+  await world.pass(3_000);
+  expect(await problems(world)).not.toContain("alarmsFail");
+});

@@ -215,7 +215,7 @@ test("a key that has reached its size takes no more, and can still shrink", asyn
   const world = await StateWorld.start("memory");
   await world.write({ a: "12345" });
   const store = there(world.stores.get("a")) as MemoryStore;
-  const head = there([...store.entries("kv")][0]);
+  const head = there([...store.entries("kv")].at(-1));
   const value = Buffer.from(there(head.value));
   value.writeUIntBE(1024 * MIB, 0, 6);
   await store.apply([{ namespace: "kv", entries: [{ key: head.key, value }] }]);
@@ -234,6 +234,18 @@ test("a replica answers a stale read from its own snapshot", async () => {
     seen.add(await response.text());
   }
   expect(seen).toEqual(new Set(["a 1", "b 1", "c 1"]));
+});
+
+test("a replica shows no rows of a key that an import has written only in part", async () => {
+  const world = await StateWorld.start("memory", "abc", { replicas: 3 });
+  await world.write({ a: "1" });
+  for (const id of ["b", "c"]) {
+    const store = there(world.stores.get(id)) as MemoryStore;
+    const { key } = there([...store.entries("kv")].at(-1));
+    await store.apply([{ namespace: "kv", entries: [{ key, value: undefined }] }]);
+  }
+  for (let count = 0; count < 20; count++)
+    expect((await world.get((_, id) => id, "k", { maxStalenessMs: 5_000 })).text).toBe("a");
 });
 
 test("the store's own calls are refused by name", async () => {

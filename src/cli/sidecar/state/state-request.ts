@@ -8,7 +8,6 @@
  *   5. pass the response on, as any other, with a check of the lease before each write.
  */
 
-import { createHash } from "node:crypto";
 import type { BodySink } from "../../../library/http-client/types.ts";
 import type { ResponseHead } from "../../../library/http-client/response-head.ts";
 import { isBoundToBody } from "../../../library/http/answer.ts";
@@ -25,8 +24,9 @@ import type { HttpUpstreamOptions } from "../../../library/proxy/http-upstream-r
 import { ServiceRequest } from "../../../library/proxy/service/upstream.ts";
 import { Rejection } from "../../../library/request/context.ts";
 import { toError } from "../../../library/request/errors.ts";
-import { digestOfParts, otherBody } from "../../../library/request/operation.ts";
+import { otherBody } from "../../../library/request/operation.ts";
 import { RunningHandler } from "../../../library/request/running-handler.ts";
+import { BodyDigest } from "./body-digest.ts";
 import { Grant, type StatePort } from "./state-port.ts";
 import {
   fromStored,
@@ -66,7 +66,7 @@ export class StateRequest extends ServiceRequest {
   #held: Held | undefined;
   /** Takes the place of the service's response. */
   #own: WholeResponse | undefined;
-  #bodyDigest: string | undefined;
+  #digest: BodyDigest | undefined;
   /** Ends the present wait for the service or for the request's body. */
   #resume: (() => void) | undefined;
 
@@ -92,7 +92,7 @@ export class StateRequest extends ServiceRequest {
   }
 
   override onSending(sink: BodySink | undefined): void {
-    super.onSending(sink && this.#isBoundToBody ? this.#digesting(sink) : sink);
+    super.onSending(sink && this.#isBoundToBody ? (this.#digest = new BodyDigest(sink)) : sink);
   }
 
   override onResponse(head: ResponseHead): void {
@@ -174,9 +174,11 @@ export class StateRequest extends ServiceRequest {
     await this.#wait(() => send(this.#parts.port.begin(grant, version)));
     const held = this.#held;
     if (this.isOver || this.#own !== undefined || held?.isBuffered !== true) return;
+    if (this.#isBoundToBody && this.#digest?.value === undefined) await this.#digestRest();
+    if (this.isOver) return;
     const body = Buffer.concat(held.chunks);
     try {
-      await open.commit(toStored({ head: held.head, body }, this.#bodyDigest));
+      await open.commit(toStored({ head: held.head, body }, this.#digest?.value));
     } catch (error) {
       if (!(error instanceof Rejection) || error.refusal.reason !== "INVALID") throw error;
       this.#replace("stateSize", error.message);
@@ -188,9 +190,9 @@ export class StateRequest extends ServiceRequest {
     // From here on, no error may say that the operation was not applied.
     this.isReached = true;
     if (first !== undefined && this.#isBoundToBody && this.mayWrite()) {
-      await this.#wait(() => this.#digestBody());
+      await this.#digestRest();
       const { message, metadata, reason } = otherBody();
-      if (this.#bodyDigest !== first) throw new Rejection(reason, message, { metadata });
+      if (this.#digest?.value !== first) throw new Rejection(reason, message, { metadata });
     }
     this.#own = fromStored(result);
   }
@@ -200,32 +202,16 @@ export class StateRequest extends ServiceRequest {
     return isIdChosen && isBoundToBody(request, this.#parts.admitted.contexts[0].operationId);
   }
 
-  #digestBody(): void {
-    const end = (): void => this.#resume?.();
-    const sink = this.#digesting({ needsDrain: false, onDrain: undefined, write: () => {}, end });
-    if (this.call.body === undefined) return sink.end();
-    this.call.body.sendTo(sink, () => this.mayWrite());
-    this.accept();
-  }
-
-  #digesting(sink: BodySink): BodySink {
-    const sha256 = createHash("sha256");
-    return {
-      get needsDrain(): boolean {
-        return sink.needsDrain;
-      },
-      set onDrain(listener: BodySink["onDrain"]) {
-        sink.onDrain = listener;
-      },
-      write: (chunk) => {
-        sha256.update(chunk);
-        sink.write(chunk);
-      },
-      end: () => {
-        this.#bodyDigest = digestOfParts(sha256);
-        sink.end();
-      },
-    };
+  /** Reads what no service is going to read of the request's body. */
+  #digestRest(): Promise<void> {
+    const { body } = this.call;
+    const digest = (this.#digest ??= new BodyDigest(undefined));
+    return this.#wait(() => {
+      digest.detach(() => this.#resume?.());
+      if (body === undefined) digest.end();
+      else if (this.exchange === undefined) body.sendTo(digest, () => this.mayWrite());
+      this.accept();
+    });
   }
 
   async #wait(begin: () => void): Promise<void> {

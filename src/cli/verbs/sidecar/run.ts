@@ -1,7 +1,7 @@
 // Runs a sidecar or a gateway: turns its flags into the options of sidecar/, and gives it a log,
 // the stop signals and a connection to the cluster, for which it waits.
 import path from "node:path";
-import { ListenError } from "../../../directory/admin/listen-error.ts";
+import { ListenError, listenErrorOf } from "../../../directory/admin/listen-error.ts";
 import {
   type Cadastre,
   connect,
@@ -107,7 +107,13 @@ export function runSidecar(
         return found?.isCreated === true;
       },
       unowned: () => unownedRanges(parts),
-      join: (own) => joinSidecar(parts, { ...node, ...own }),
+      join: (own) =>
+        joinSidecar(parts, { ...node, ...own }).catch((error: unknown) => {
+          // The transfer port is the only one that a node opens itself.
+          const isOfPort = (error as NodeJS.ErrnoException).syscall === "listen";
+          const setting = flags.transferPort === undefined ? "--listen" : "--transfer-port";
+          throw isOfPort ? listenErrorOf(transferAddressOf(flags), setting, error) : error;
+        }),
     });
   });
 }

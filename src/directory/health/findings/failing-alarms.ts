@@ -44,7 +44,8 @@ export function alarmFindings(all: readonly NodeAlarms[]): Finding[] {
   const latest = new Map(sorted.map((one) => [`${one.nodeId} ${one.keyspace}`, one]));
   return Array.from(latest.values(), ({ attempts, count, delayMs, keyspace, nodeId, why }) => {
     const retries = `${counted(attempts, "failed attempt")}, retried after ${secondsText(delayMs)}`;
-    const cause = `${forTerminals(why)} (${retries})`;
+    // Runs that hang have not failed yet.
+    const cause = forTerminals(why) + (attempts === 0 ? "" : ` (${retries})`);
     return { kind: "alarmsFail", subject: nodeId, keyspace, count, cause };
   });
 }

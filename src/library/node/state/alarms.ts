@@ -13,7 +13,7 @@ import { toError } from "../../request/errors.ts";
 import type { NodeParts } from "../open-node.ts";
 import type { RequestPath } from "../request-path.ts";
 import { type IndexedAlarm, keyOfMark } from "./entries.ts";
-import { type Failing, type RunEnd, Schedule } from "./schedule.ts";
+import { type Failing, type RunEnd, Schedule, SLOW_MS } from "./schedule.ts";
 import type { OpenState, States } from "./states.ts";
 
 /** A run that never ends would keep its key's turn, and one of the places for alarms. */
@@ -184,9 +184,14 @@ export class Alarms implements RangeParticipant {
 
   readonly #report = (of: Scheduled): ReturnType<NodeParts["life"]["failingAlarms"]> => {
     const own = [...of.schedule.failing.values()].filter((one) => this.#rangeOf(of, one.alarm));
-    if (own.length === 0) return [];
+    const { keyspace, schedule } = of;
+    if (own.length === 0 && schedule.stuckCount === 0) return [];
+    if (own.length === 0) {
+      const why = `their runs have taken over ${SLOW_MS / 1_000} s, and hold up all other alarms`;
+      return [{ keyspace, count: schedule.stuckCount, attempts: 0, delayMs: 0, why }];
+    }
     const { attempts, delayMs, error } = own.reduce((a, b) => (b.attempts > a.attempts ? b : a));
-    return [{ keyspace: of.keyspace, count: own.length, attempts, delayMs, why: error.message }];
+    return [{ keyspace, count: own.length, attempts, delayMs, why: error.message }];
   };
 
   #onFailing(keyspace: string, failure: Failing | undefined): void {

@@ -2,20 +2,22 @@
  * The stored form of a key's state (decision 0148). Every entry's key begins with the position, the
  * key's length in two bytes, and the key. A tag follows:
  *
- *   0x00             the head: the size of all rows in six bytes, then the version
  *   0x01, a name     a row: its value
  *   0xff, "alarm"    the alarm: its time in six bytes, then the version that has set it
+ *   0xff, 0xff       the head: the size of all rows in six bytes, then the version
  *
- * UTF-8 never has the byte 0xff, so a store knows an alarm by the end of its key alone.
+ * UTF-8 never has the byte 0xff, so a store knows an alarm by the end of its key alone. An import
+ * writes in key order, so a key that has its head is whole.
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
+import type { Span } from "../../../common/base/span.ts";
 import type { RequestContext } from "../../request/context.ts";
 
 const POSITION_BYTES = 8;
 const KEY_AT = POSITION_BYTES + 2;
 const NUMBER_BYTES = 6;
-const HEAD_TAG = Buffer.of(0);
+const HEAD_TAG = Buffer.of(0xff, 0xff);
 const ROW_TAG = Buffer.of(1);
 const ALARM_TAG = Buffer.from("\xffalarm", "latin1");
 
@@ -48,6 +50,11 @@ export class StateKeys {
 
   get alarm(): Buffer {
     return Buffer.concat([this.#prefix, ALARM_TAG]);
+  }
+
+  /** Has all of the key's entries, and no others. */
+  get span(): Span {
+    return { startKey: this.#prefix, endKey: Buffer.concat([this.head, Buffer.of(0)]) };
   }
 
   row(name: string): Buffer {

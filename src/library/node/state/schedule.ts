@@ -11,14 +11,17 @@ import type { IndexedAlarm } from "./entries.ts";
 
 const PAGE_ALARMS = 256;
 const RUNNING_MAX = 64;
+/** A run that takes longer leaves its place to others, as long as fewer than `SLOW_MAX` have. */
+export const SLOW_MS = 10_000;
+const SLOW_MAX = 192;
 /** Further failing alarms are found by reading the index again. */
 export const FAILING_MAX = 10_000;
 const RETRY_MS = { first: 1_000, max: 60_000 };
 const UNREADY_MS = 250;
 /** The wall clock may jump, which no timer notices. */
 const LOOK_MS = 5_000;
-/** Passes over alarms that cannot start take at most a fifth of the time. */
-const REST_FACTOR = 4;
+/** The cursor rests so long for each alarm that it has passed over, which bounds their cost. */
+const REST_MS = 0.5;
 
 /** "over": it has committed, was replaced, or is not this node's. "unready": it could not start. */
 export type RunEnd = "over" | "unready" | { readonly error: Error };
@@ -31,6 +34,16 @@ export interface Failing {
   dueMs: number;
 }
 
+/** The alarms that were passed over since the cursor last went back. */
+interface Passed {
+  /** The first of them. */
+  mark: string;
+  dueMs: number;
+  restMs: number;
+  /** The wall clock's time when this began. */
+  readonly atMs: number;
+}
+
 export interface ScheduleParts {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -41,7 +54,7 @@ export interface ScheduleParts {
   readonly isOwn: (alarm: IndexedAlarm) => boolean;
   /** It never rejects. */
   readonly run: (alarm: IndexedAlarm) => Promise<RunEnd>;
-  /** `failing` has changed, through this failure if there is one. */
+  /** `failing` or `stuckCount` has changed, through this failure if there is one. */
   readonly onFailing: (failure: Failing | undefined) => void;
 }
 
@@ -50,6 +63,7 @@ export class Schedule {
   readonly failing: Map<string, Failing> = new Map();
   readonly #parts: ScheduleParts;
   readonly #running = new Set<string>();
+  #slowCount = 0;
   readonly #waker = new Waker();
   readonly #room = new Waker();
   #cursor = "";
@@ -57,13 +71,18 @@ export class Schedule {
   #rewind: string | undefined;
   /** By the wall clock: no alarm at or after the cursor is due sooner. */
   #nextAtMs = 0;
-  /** The first alarm that was passed over, and when to go back to it. */
-  #passed: { readonly mark: string; readonly dueMs: number } | undefined;
+  /** The time of the last alarm that the cursor has passed. */
+  #reachedMs = 0;
+  #passed: Passed | undefined;
   #retryMs = Infinity;
-  #passStartMs: number | undefined;
 
   constructor(parts: ScheduleParts) {
     this.#parts = parts;
+  }
+
+  /** The number of slow runs, if they keep all other alarms from starting. */
+  get stuckCount(): number {
+    return this.#slowCount >= RUNNING_MAX + SLOW_MAX ? this.#slowCount : 0;
   }
 
   /** Reads again from the mark, once the wall clock has reached `atMs`. */
@@ -85,12 +104,15 @@ export class Schedule {
       if (this.#retryMs <= clock.nowMs()) await this.#retry();
       if (this.#nextAtMs <= wall.nowMs()) await this.#step();
       const passed = this.#passed;
-      const alarmMs = this.#nextAtMs - wall.nowMs();
-      if (passed !== undefined && passed.dueMs <= clock.nowMs() && alarmMs > 0) {
+      const backMs = passed ? passed.dueMs + passed.restMs : Infinity;
+      // Going back any sooner could keep the cursor from ever reaching the later alarms.
+      const isThrough = this.#nextAtMs > wall.nowMs() || this.#reachedMs > (passed?.atMs ?? 0);
+      if (passed !== undefined && isThrough && backMs <= clock.nowMs()) {
         this.#passed = undefined;
         this.goBack(passed.mark, 0);
       }
-      const ownMs = Math.min(this.#retryMs, this.#passed?.dueMs ?? Infinity) - clock.nowMs();
+      const alarmMs = this.#nextAtMs - wall.nowMs();
+      const ownMs = Math.min(this.#retryMs, backMs) - clock.nowMs();
       const waitMs = Math.max(0, Math.min(alarmMs, ownMs));
       const limitMs = waitMs === Infinity ? undefined : Math.ceil(Math.min(waitMs, LOOK_MS));
       if (limitMs === 0) await new Promise<void>((resolve) => timers.afterReading(resolve));
@@ -100,11 +122,10 @@ export class Schedule {
 
   /** Starts the due alarms of one page. */
   async #step(): Promise<void> {
-    const { clock, isOwn, read, wall } = this.#parts;
+    const { isOwn, read, wall } = this.#parts;
     if (this.#rewind !== undefined && this.#rewind < this.#cursor) this.#cursor = this.#rewind;
     this.#rewind = undefined;
     this.#nextAtMs = Infinity;
-    this.#passStartMs ??= clock.nowMs();
     // The node reports a store that fails.
     const page = await read(this.#cursor, PAGE_ALARMS).catch(() => undefined);
     if (page === undefined) this.#passOver(this.#cursor, UNREADY_MS);
@@ -117,10 +138,10 @@ export class Schedule {
         break;
       }
       this.#cursor = `${alarm.mark}\0`;
+      this.#reachedMs = alarm.amount;
       if (isOwn(alarm) && !this.failing.has(alarm.version)) await this.#start(alarm);
     }
     this.#nextAtMs = Math.min(this.#nextAtMs, nextAtMs);
-    if (nextAtMs > 0) this.#passStartMs = undefined;
   }
 
   async #retry(): Promise<void> {
@@ -133,14 +154,25 @@ export class Schedule {
   }
 
   async #start(alarm: IndexedAlarm): Promise<void> {
-    const { run, stopped, timers } = this.#parts;
-    while (this.#running.size >= RUNNING_MAX && !stopped.aborted)
+    const { onFailing, run, stopped, timers } = this.#parts;
+    const places = (): number => RUNNING_MAX + Math.min(this.#slowCount, SLOW_MAX);
+    while (this.#running.size >= places() && !stopped.aborted)
       await this.#room.pause(timers, undefined, stopped);
     if (stopped.aborted) return;
     // The running attempt may be under a lease that has ended since.
     if (this.#running.has(alarm.version)) return this.#passOver(alarm.mark, UNREADY_MS);
     this.#running.add(alarm.version);
+    let isSlow = false;
+    const cancel = timers.after(SLOW_MS, () => {
+      isSlow = true;
+      this.#slowCount++;
+      this.#room.wake();
+      if (this.stuckCount > 0) onFailing(undefined);
+    });
     void run(alarm).then((end) => {
+      cancel();
+      if (this.stuckCount > 0) onFailing(undefined);
+      if (isSlow) this.#slowCount--;
       this.#running.delete(alarm.version);
       this.#room.wake();
       this.#onEnd(alarm, end);
@@ -167,14 +199,12 @@ export class Schedule {
   }
 
   #passOver(mark: string, delayMs: number): void {
-    const nowMs = this.#parts.clock.nowMs();
-    const restMs = Math.min(REST_FACTOR * (nowMs - (this.#passStartMs ?? nowMs)), RETRY_MS.max);
-    const dueMs = nowMs + Math.max(delayMs, restMs);
-    const first = this.#passed ?? { mark, dueMs };
-    this.#passed = {
-      mark: mark < first.mark ? mark : first.mark,
-      dueMs: Math.min(dueMs, first.dueMs),
-    };
+    const { clock, wall } = this.#parts;
+    const dueMs = clock.nowMs() + delayMs;
+    const passed = (this.#passed ??= { mark, dueMs, restMs: 0, atMs: wall.nowMs() });
+    if (mark < passed.mark) passed.mark = mark;
+    passed.dueMs = Math.min(dueMs, passed.dueMs);
+    passed.restMs = Math.min(passed.restMs + REST_MS, RETRY_MS.max);
     this.#waker.wake();
   }
 }

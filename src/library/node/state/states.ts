@@ -6,7 +6,6 @@
 
 import { randomBytes } from "node:crypto";
 import { serialize } from "node:v8";
-import { prefixEnd } from "../../../common/base/bytes.ts";
 import type { WallClock } from "../../host/host.ts";
 import { namespaceOf } from "../../replication/range-mover.ts";
 import { Rejection, type RequestContext, type StateContext } from "../../request/context.ts";
@@ -67,14 +66,24 @@ export class States {
     return `${this.origin}.${(++this.#serial).toString(36)}`;
   }
 
-  /** The caller must close the result. A request that may write is its own `writer`. */
-  open(context: RequestContext, writer: Writer | undefined): OpenState {
+  /** Throws unless the keyspace's state may be used now. */
+  checkUsable(keyspace: string): void {
     const { keyspaces } = this.parts;
-    if (keyspaces.get(context.keyspace)?.isImporting !== true)
-      return new OpenState(this, context, writer);
+    const record = keyspaces.get(keyspace);
+    if (record?.hasState !== true) {
+      const cause = `keyspace ${keyspace} was created again without state`;
+      throw new Rejection("INVALID", `${cause}; delete it, and create it with --state`);
+    }
+    if (record.isImporting !== true) return;
     void keyspaces.refreshLater();
-    const message = `keyspace ${context.keyspace} is being imported; wait until that has ended`;
+    const message = `keyspace ${keyspace} is being imported; wait until that has ended`;
     throw new Rejection("TRANSIENT", message, { retryAfterMs: IMPORT_RETRY_MS });
+  }
+
+  /** The caller must close the result. A read at a replica has no admission, and so no `writer`. */
+  open(context: RequestContext, writer: Writer | undefined): OpenState {
+    this.checkUsable(context.keyspace);
+    return new OpenState(this, context, writer);
   }
 
   /** Runs a handler with `context.state`, and commits unless the handler has failed. */
@@ -87,6 +96,9 @@ export class States {
     const open = this.open(context, writer);
     Object.assign(context, { state: open.state } satisfies Partial<StateContext>);
     try {
+      // A replica hears of no import, and may have only the first rows of a key without a head.
+      if (writer === undefined && (await open.open().storedVersion()) === undefined)
+        throw new Rejection("TRANSIENT", "this copy has no state for the key; ask the owner");
       const result = await handler(open);
       if (open.isChanged && isFailure?.(result) !== true) await open.commit(result);
       return result;
@@ -161,6 +173,7 @@ export class OpenState implements StateAccess {
     const entries = await draft.entries(this.nextVersion, parts.wall.nowMs());
     const receipt =
       context.receiptId === undefined ? undefined : receiptWith(context, pack(result));
+    this.#states.checkUsable(context.keyspace);
     if (entries[0].value === undefined) this.#states.emptiedCount++;
     const written = parts.store.commit(
       { namespace: namespaceOf(context), entries, receipt },
@@ -181,12 +194,11 @@ export class OpenState implements StateAccess {
     if (this.isReadOnly) this.#view?.then((view) => view.close()).catch(() => {});
   }
 
-  #snapshot({ head }: StateKeys): Promise<StoreView> {
+  #snapshot({ head, span }: StateKeys): Promise<StoreView> {
     const { mover, store } = this.#states.parts;
     // Every commit writes the head, so the response waits only for commits of its own key.
     noteGet(mover, this.#context, () => head);
-    const startKey = new Uint8Array(head.subarray(0, -1));
-    return store.snapshot(namespaceOf(this.#context), { startKey, endKey: prefixEnd(startKey) });
+    return store.snapshot(namespaceOf(this.#context), span);
   }
 
   async #takeTurn(writer: Writer): Promise<StoreView> {

@@ -80,7 +80,11 @@ export class ArchiveService {
     if (tail === undefined) return { kind: "impossible", cause: "selfReplicating" };
     if (request.kind === "exportPage" && !(await this.#mayBeLocal(keyspace)))
       return strandedPage(this.#with, tail.store, request);
-    if (kind === "importBatch" && !this.#mayImport(keyspace)) await this.#reread(keyspace);
+    // An import looks at every range again after it has set its mark, so all owners learn of it.
+    const isLooking =
+      request.kind === "exportPage" && request.cursor === undefined && terms.mayImport;
+    if ((isLooking || kind === "importBatch") && !this.#mayImport(keyspace))
+      await this.#reread(keyspace);
     const epoch = request.epoch as Epoch;
     const key = span.startKey;
     const admitted = seat.guard({ keyspace, key, epoch, isGated: true, isCounted: true });
