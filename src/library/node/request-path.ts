@@ -327,11 +327,12 @@ export class RequestPath {
     contexts: Some<RequestContext>,
     request: RunningRequest | undefined,
     handler: (contexts: Some<StateContext>, open?: OpenState) => T | Promise<T>,
-    { isFailure }: HandlerOptions<T>,
+    { isFailure, isPosition }: HandlerOptions<T>,
   ): T | Promise<T> {
     const { states } = this.#parts;
     const all = contexts as Some<StateContext>;
-    if (all.length > 1 || states?.has(all[0].keyspace) !== true) return handler(all);
+    if (all.length > 1 || isPosition === true || states?.has(all[0].keyspace) !== true)
+      return handler(all);
     return states.run(all[0], request, (open) => handler(all, open), isFailure);
   }
 

@@ -42,7 +42,8 @@ export interface KeyState {
 
 function refuse(): never {
   throw new Error(
-    "this request has no state; create its keyspace with `state: true`, and give it only one key",
+    "this request has no state; create its keyspace with `state: true`, " +
+      "and give it only one key, and not a position",
   );
 }
 

@@ -71,6 +71,7 @@ describe.each(STORES)("an alarm on the %s store", (kind) => {
     await world.kill("a");
     await world.pass(4_000);
     await world.grant(world.node("b"));
+    await world.pass(3_000);
     await world.serve("a");
     await world.inSync(3);
     await world.grant(world.node("a"));
@@ -210,4 +211,22 @@ test("runs that hang leave their places to others, and show once they have taken
   stuck.resolve();
   await world.pass(3_000);
   expect(await problems(world)).not.toContain("alarmsFail");
+});
+
+test("an alarm that kills each owner waits ever longer, and can be deleted meanwhile", async () => {
+  const world = await StateWorld.start("memory");
+  const runs: number[] = [];
+  world.onAlarm = async () => {
+    runs.push(world.clock.nowMs());
+    await world.kill("a");
+    await world.serve("a");
+    await world.grant(world.node("a"));
+  };
+  await setAlarm(world, 1_000);
+  await world.pass(150_000);
+  const gaps = runs.slice(1).map((atMs, at) => Math.round((atMs - there(runs[at])) / 1_000));
+  expect(gaps.slice(1)).toEqual([5, 20, 80]);
+  await world.post(({ state }) => state.deleteAlarm());
+  await world.pass(300_000);
+  expect(runs).toHaveLength(5);
 });

@@ -269,6 +269,8 @@ test("there is no state in another keyspace, for several keys, or on another sto
   const claims = [await world.claim({ key: "x" }), await world.claim({ key: "y" })];
   const both = world.node("a").runAll(claims, ([first]) => increment(first as never));
   await expect(both).rejects.toThrow("give it only one key");
+  const byPosition = world.node("a").run(await world.claim(), increment, { isPosition: true });
+  await expect(byPosition).rejects.toThrow("and not a position");
   const mover = { position: async () => 0, hasReached: async () => true, drop: async () => {} };
   await expect(world.join("b", { dataDir: "b", mover })).rejects.toThrow(
     "node b has no store that can keep the state of keyspace kv",

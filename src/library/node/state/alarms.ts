@@ -2,6 +2,9 @@
  * A node's alarms (law 60). An alarm is a request that the owner makes itself. It takes the key's
  * turn, checks that the stored alarm is still the same, and deletes it in the write that commits
  * the handler's changes. So it runs until one run has committed, and schedule.ts says when.
+ *
+ * A run may kill its process, and the next owner would know nothing of that (law 44). So an alarm
+ * that was already due when its range came is first stored for a later time, and only then run.
  */
 
 import { linkAborts, sleep } from "../../client/wait.ts";
@@ -18,6 +21,8 @@ import type { OpenState, States } from "./states.ts";
 
 /** A run that never ends would keep its key's turn, and one of the places for alarms. */
 export const ALARM_RUN_MS_MAX = 300_000;
+/** By the number of such starts so far. */
+const AFTER_DEATH_MS = [5_000, 20_000, 80_000, 300_000, 900_000];
 const REPORT_MS = 1_000;
 const ROUTE = "alarm";
 
@@ -39,6 +44,8 @@ interface Scheduled {
   readonly namespace: string;
   readonly schedule: Schedule;
   readonly ending: AbortController;
+  /** By the wall clock: when the node last gained a range of the keyspace. */
+  gainedAtMs: number;
 }
 
 export class Alarms implements RangeParticipant {
@@ -75,10 +82,9 @@ export class Alarms implements RangeParticipant {
     void this.#parts.keyspaces.whenFresh().then(() => {
       this.#gained.delete(namespace);
       if (!this.#parts.states.has(range.keyspace)) return;
-      (this.#scheduled.get(namespace) ?? this.#begin(range.keyspace, namespace)).schedule.goBack(
-        "",
-        0,
-      );
+      const scheduled = this.#scheduled.get(namespace) ?? this.#begin(range.keyspace, namespace);
+      scheduled.schedule.goBack("", 0);
+      scheduled.gainedAtMs = this.#parts.states.parts.wall.nowMs();
     });
   }
 
@@ -107,10 +113,11 @@ export class Alarms implements RangeParticipant {
         return undefined;
       },
       isOwn: (alarm) => this.#rangeOf(scheduled, alarm) !== undefined,
-      run: (alarm) => this.#run(scheduled, alarm).catch((error) => ({ error: toError(error) })),
+      run: (...given) =>
+        this.#run(scheduled, ...given).catch((error) => ({ error: toError(error) })),
       onFailing: (failure) => this.#onFailing(keyspace, failure),
     });
-    const scheduled: Scheduled = { keyspace, namespace, schedule, ending };
+    const scheduled: Scheduled = { keyspace, namespace, schedule, ending, gainedAtMs: Infinity };
     this.#scheduled.set(namespace, scheduled);
     void schedule
       .run()
@@ -124,8 +131,22 @@ export class Alarms implements RangeParticipant {
     return range !== undefined && namespaceOf(range) === of.namespace ? range : undefined;
   }
 
-  async #run(of: Scheduled, alarm: IndexedAlarm): Promise<RunEnd> {
-    const { life, path } = this.#parts;
+  async #run(of: Scheduled, alarm: IndexedAlarm, hasFailed: boolean): Promise<RunEnd> {
+    const { starts = 0 } = alarm;
+    if (!hasFailed && (starts > 0 || alarm.amount <= of.gainedAtMs)) {
+      const end = await this.#request(of, alarm, (_, open) => {
+        const at = Math.min(starts, AFTER_DEATH_MS.length - 1);
+        const atMs = this.#parts.states.parts.wall.nowMs() + (AFTER_DEATH_MS[at] as number);
+        open.open().setAlarm(atMs, { amount: atMs, starts: at + 1, version: alarm.version });
+      });
+      if (end !== "over") return end;
+    }
+    return this.#request(of, alarm, (context, open) => this.#fire(alarm, context, open));
+  }
+
+  /** Runs `work` under the key's turn, if the alarm is still the stored one. */
+  async #request(of: Scheduled, alarm: IndexedAlarm, work: AlarmRunner): Promise<RunEnd> {
+    const { life, mover, path } = this.#parts;
     const { keyspace } = of;
     const { key, position } = keyOfMark(alarm.mark);
     const range = this.#rangeOf(of, alarm);
@@ -133,36 +154,31 @@ export class Alarms implements RangeParticipant {
     if (!life.owns(keyspace, position)) return "unready";
     const claim = { keyspace, key, epoch: range.epoch, operationId: undefined };
     let error: Error | undefined;
-    const onThrown = (thrown: unknown): void => void (error = toError(thrown));
-    const result = await path.enter({ claim }, {}, (arrivedAtMs) =>
-      path.run(
-        [claim],
-        ([context], _, open) => open && this.#fire(alarm, context, open, onThrown),
-        {
-          scope: ROUTE,
-          arrivedAtMs,
-          // Nothing says any more where the key once came from (law 58).
-          isSecret: () => true,
-        },
-      ),
-    );
+    const handle = async (context: StateContext, open: OpenState | undefined): Promise<void> => {
+      if (open === undefined || (await open.open().storedAlarm())?.version !== alarm.version)
+        return;
+      // A failover could still lose the write that set the alarm, but not the handler's effects.
+      if (!(await mover.replicate([context.fenceToken], true)))
+        throw new Rejection("UNCERTAIN", "the range's replicas have not confirmed the alarm");
+      try {
+        await work(context, open);
+      } catch (thrown) {
+        error = toError(thrown);
+        throw thrown;
+      }
+    };
+    const result = await path.enter({ claim }, {}, (arrivedAtMs) => {
+      // Nothing says any more where the key once came from (law 58).
+      const options = { scope: ROUTE, arrivedAtMs, isSecret: () => true };
+      return path.run([claim], ([context], _, open) => handle(context, open), options);
+    });
     if (result.ok) return "over";
     if (result.error.reason === "INVALID") error ??= new Error(result.error.message);
     return error !== undefined && life.owns(keyspace, position) ? { error } : "unready";
   }
 
-  async #fire(
-    { version }: IndexedAlarm,
-    context: StateContext,
-    open: OpenState,
-    onThrown: (thrown: unknown) => void,
-  ): Promise<void> {
-    const draft = open.open();
-    if ((await draft.storedAlarm())?.version !== version) return;
-    // A failover could still lose the write that has set the alarm, but not the handler's effects.
-    if (!(await this.#parts.mover.replicate([context.fenceToken], true)))
-      throw new Rejection("UNCERTAIN", "the range's replicas have not confirmed the alarm");
-    draft.setAlarm(undefined);
+  async #fire({ version }: IndexedAlarm, context: StateContext, open: OpenState): Promise<void> {
+    open.open().setAlarm(undefined);
     // The writes that the handler sends to other keys then have the same ids in every run.
     Object.assign(context, { operationId: `alarm:${version}` });
     const late = Promise.withResolvers<never>();
@@ -174,9 +190,6 @@ export class Alarms implements RangeParticipant {
       if (runner === undefined) throw new Error("the node has no alarm handler; call node.alarm");
       // Unlike `limited`, a race keeps the async stack in which call-chain.ts finds the handler.
       await Promise.race([runner(context, open), late.promise]);
-    } catch (thrown) {
-      onThrown(thrown);
-      throw thrown;
     } finally {
       cancel();
     }

@@ -30,7 +30,7 @@ export class Draft {
   readonly #sizes = new Map<string, number>();
   #changedBytes = 0;
   /** Set if the request has changed the alarm. A time of undefined deletes it. */
-  #alarm: { readonly atMs: number | undefined } | undefined;
+  #alarm: { readonly atMs: number | undefined; readonly kept: Stamp | undefined } | undefined;
   /** Set once the head has been read. */
   #stored: { readonly head: Stamp | undefined } | undefined;
 
@@ -75,8 +75,9 @@ export class Draft {
     this.#changedBytes = bytes;
   }
 
-  setAlarm(atMs: number | undefined): void {
-    this.#alarm = { atMs };
+  /** With `kept`, it is that alarm at another time, and not a new one. */
+  setAlarm(atMs: number | undefined, kept?: Stamp): void {
+    this.#alarm = { atMs, kept };
   }
 
   async list(prefix: string, after: string, limit: number): Promise<RowPage> {
@@ -126,10 +127,10 @@ export class Draft {
       const remedy = "delete rows, or spread them over several keys";
       throw tooLarge("the size of the key's rows", KEY_STATE_BYTES_MAX, remedy);
     }
-    const { atMs } = this.#alarm ?? {};
+    const { atMs, kept } = this.#alarm ?? {};
     if (this.#alarm !== undefined) {
       const stamp =
-        atMs === undefined ? atMs : { amount: Math.ceil(Math.max(atMs, nowMs)), version };
+        atMs === undefined ? atMs : { version, ...kept, amount: Math.ceil(Math.max(atMs, nowMs)) };
       entries.push({ key: keys.alarm, value: stamp && stampToValue(stamp) });
     }
     const isKept = amount > 0 || (this.#alarm ? atMs : await this.storedAlarm()) !== undefined;

@@ -3,8 +3,8 @@
  * key's length in two bytes, and the key. A tag follows:
  *
  *   0x01, a name     a row: its value
- *   0xff, "alarm"    the alarm: its time in six bytes, then the version that has set it
- *   0xff, 0xff       the head: the size of all rows in six bytes, then the version
+ *   0xff, "alarm"    the alarm: its time in six bytes, `starts` in one, the version that set it
+ *   0xff, 0xff       the head: the size of all rows in six bytes, a zero byte, the version
  *
  * UTF-8 never has the byte 0xff, so a store knows an alarm by the end of its key alone. An import
  * writes in key order, so a key that has its head is whole.
@@ -17,6 +17,7 @@ import type { RequestContext } from "../../request/context.ts";
 const POSITION_BYTES = 8;
 const KEY_AT = POSITION_BYTES + 2;
 const NUMBER_BYTES = 6;
+const VERSION_AT = NUMBER_BYTES + 1;
 const HEAD_TAG = Buffer.of(0xff, 0xff);
 const ROW_TAG = Buffer.of(1);
 const ALARM_TAG = Buffer.from("\xffalarm", "latin1");
@@ -29,6 +30,8 @@ export interface Stamp {
   /** Bytes in a head, and a time in an alarm. */
   readonly amount: number;
   readonly version: string;
+  /** How many owners have started the alarm after another may have died of it (alarms.ts). */
+  readonly starts?: number;
 }
 
 /** An alarm as a store's index has it. */
@@ -66,17 +69,22 @@ export class StateKeys {
   }
 }
 
-export function stampToValue({ amount, version }: Stamp): Buffer {
-  const value = Buffer.allocUnsafe(NUMBER_BYTES + version.length);
+export function stampToValue({ amount, starts = 0, version }: Stamp): Buffer {
+  const value = Buffer.allocUnsafe(VERSION_AT + version.length);
   value.writeUIntBE(amount, 0, NUMBER_BYTES);
-  value.write(version, NUMBER_BYTES, "latin1");
+  value.writeUInt8(starts, NUMBER_BYTES);
+  value.write(version, VERSION_AT, "latin1");
   return value;
 }
 
 export function valueToStamp(value: Buffer | undefined): Stamp | undefined {
-  if (value === undefined || value.length <= NUMBER_BYTES) return undefined;
-  const version = value.toString("latin1", NUMBER_BYTES);
-  return { amount: value.readUIntBE(0, NUMBER_BYTES), version };
+  if (value === undefined || value.length <= VERSION_AT) return undefined;
+  const version = value.toString("latin1", VERSION_AT);
+  return {
+    amount: value.readUIntBE(0, NUMBER_BYTES),
+    starts: value.readUInt8(NUMBER_BYTES),
+    version,
+  };
 }
 
 /** What the index has for an entry whose key, in hex, has the `ALARM_ENDING`. */

@@ -53,7 +53,7 @@ export interface ScheduleParts {
   readonly read: (from: string, limit: number) => Promise<readonly IndexedAlarm[] | undefined>;
   readonly isOwn: (alarm: IndexedAlarm) => boolean;
   /** It never rejects. */
-  readonly run: (alarm: IndexedAlarm) => Promise<RunEnd>;
+  readonly run: (alarm: IndexedAlarm, hasFailed: boolean) => Promise<RunEnd>;
   /** `failing` or `stuckCount` has changed, through this failure if there is one. */
   readonly onFailing: (failure: Failing | undefined) => void;
 }
@@ -169,7 +169,7 @@ export class Schedule {
       this.#room.wake();
       if (this.stuckCount > 0) onFailing(undefined);
     });
-    void run(alarm).then((end) => {
+    void run(alarm, this.failing.has(alarm.version)).then((end) => {
       cancel();
       if (this.stuckCount > 0) onFailing(undefined);
       if (isSlow) this.#slowCount--;
