@@ -3,10 +3,13 @@
  * and a gateway. Each member reaches the others and the server through proxies, which can be cut.
  */
 
+import { once } from "node:events";
+import { connect } from "node:net";
 import path from "node:path";
 import { Prng } from "../../../src/common/base/prng.ts";
 import type { Descriptor } from "../../../src/common/wire/api.ts";
 import type { Cadastre } from "../../../src/index.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { type Passage, TcpProxy } from "../../chaos/faults/tcp-proxy.ts";
 import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
@@ -14,6 +17,7 @@ import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts"
 import { freePorts } from "../../kit/processes/ports.ts";
 import { pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../kit/there.ts";
+import { rejectionOf } from "../../sim/data/rejection.ts";
 
 export const LEASE_MS = 4_000;
 export const SERVER = "server";
@@ -176,6 +180,8 @@ export class Fleet {
       await pace(POLL_MS);
       const ended = this.members.find(({ node }) => node?.isRunning() !== true);
       if (ended !== undefined) throw new Error(`${ended.id} has ended: ${ended.node?.output()}`);
+      // The session of a process that was killed stays open for a while.
+      if (!(await Promise.all(this.members.map(isListening))).every(Boolean)) return false;
       const { nodes } = await directory.listNodes({});
       const open = nodes.filter(({ sessionOpen }) => sessionOpen).map(({ nodeId }) => nodeId);
       const { ranges } = await directory.listRanges({ keyspace });
@@ -191,16 +197,58 @@ export class Fleet {
     await until(isWhole, `${keyspace} is whole`, 2 * WAIT_MS);
   }
 
-  /** The end of each running process's output, for failures. */
-  outputs(): string {
-    const running = this.#started.filter((one) => one.isRunning());
-    const tails = running.map(({ child, output }) => {
-      return `${child.spawnargs.slice(1, 4).join(" ")}:\n${output().slice(-1_500)}`;
-    });
-    return tails.join("\n");
+  /**
+   * The faults follow a range from owner to owner, so the planner may park it as their cause (law
+   * 44). This ends the wait as an operator would, and returns the ids of such ranges.
+   */
+  async unpark(): Promise<string[]> {
+    const { directory, ownership } = this.site.cadastre.client;
+    const { ranges } = await directory.listRanges({ keyspace: this.keyspace });
+    const granted = [];
+    for (const { descriptor: range } of ranges) {
+      const { group, owner, rangeId, replicas } = range;
+      if (owner !== undefined) continue;
+      // The range may have been split since.
+      const explained = await ownership.explainRange({ rangeId }).catch(() => undefined);
+      if (explained?.reason !== "parked") continue;
+      for (const { nodeId } of replicas.filter(({ inSync }) => inSync)) {
+        const items = [{ ...expectedOf(range), nodeId, incarnation: undefined }];
+        await rejectionOf(ownership.grant({ group, items, onlyUnowned: true }));
+      }
+      granted.push(rangeId);
+    }
+    return granted;
+  }
+
+  /** For failures: what the cluster says of each range, and the end of each member's output. */
+  async report(): Promise<string> {
+    const { directory, ownership } = this.site.cadastre.client;
+    const lines = [];
+    for (const { descriptor } of (await directory.listRanges({ keyspace: this.keyspace })).ranges) {
+      const { rangeId } = descriptor;
+      lines.push(`${rangeId}: ${(await ownership.explainRange({ rangeId })).message}`);
+    }
+    for (const { id, node } of this.members) {
+      lines.push(
+        `${id}:`,
+        node?.stderr().slice(-2_000),
+        node?.stdout().replaceAll("an alarm runs\n", "").slice(-2_000),
+      );
+    }
+    return lines.join("\n");
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.#started.map((one) => one.stop("SIGKILL")));
   }
+}
+
+async function isListening({ port }: Member): Promise<boolean> {
+  const socket = connect(port, "127.0.0.1");
+  const error = await once(socket, "connect").then(
+    () => undefined,
+    (failure: Error) => failure,
+  );
+  socket.destroy();
+  return error === undefined;
 }

@@ -2,7 +2,7 @@
 // check of the copies, and an export into a second keyspace. LEDGER_SEED chooses the order of the
 // faults and what the callers send. It does not repeat their timing.
 import path from "node:path";
-import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { connect } from "../../../src/index.ts";
 import { Auditor } from "../../kit/ledger/auditor.ts";
@@ -12,6 +12,7 @@ import { Cleanups, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { eventually, pace, untilMore, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../kit/there.ts";
+import { hasSettled } from "../../kit/virtual/time.ts";
 import { ACCOUNTS, Callers } from "./callers.ts";
 import { FAULTS, SERVICE_FAULTS } from "./faults.ts";
 import { Fleet, SERVER, type Site } from "./fleet.ts";
@@ -37,7 +38,7 @@ test.for([
     const prng = Prng.fromSeed(SEED);
 
     const { callers, fleet } = await open(site, "ledger", 4, auditor, prng);
-    await callers.during(() => strikeAll(fleet, callers, prng));
+    await callers.during(() => unparking(fleet, strikeAll(fleet, callers)));
     await callers.untilNoAlarms();
     auditor.close();
     const before = auditor.summary();
@@ -62,16 +63,19 @@ test.for([
 
 async function open(site: Site, keyspace: string, size: number, auditor: Auditor, prng: Prng) {
   const fleet = await Fleet.start(site, keyspace, size);
-  let outputs = "";
-  site.cleanups.add(() => void (outputs = fleet.outputs()));
-  onTestFailed(() => say(outputs));
+  // Hooks run last first, so the processes still run.
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === "fail") say(await fleet.report());
+  });
   return {
     fleet,
     callers: new Callers(fleet, await site.cadastre.routes(keyspace), auditor, prng),
   };
 }
 
-async function strikeAll(fleet: Fleet, callers: Callers, prng: Prng) {
+async function strikeAll(fleet: Fleet, callers: Callers) {
+  // The callers draw from theirs at times that do not repeat.
+  const prng = Prng.fromSeed(SEED + 2 ** 31);
   const left = Object.entries({ ...FAULTS, ...(fleet.site.sidecarFlags && SERVICE_FAULTS) });
   const { auditor } = callers;
   while (left.length > 0) {
@@ -84,6 +88,15 @@ async function strikeAll(fleet: Fleet, callers: Callers, prng: Prng) {
     await fault({ fleet, callers, key, owner });
     await fleet.untilWhole();
   }
+}
+
+async function unparking(fleet: Fleet, work: Promise<void>) {
+  const isOver = hasSettled(work);
+  while (!isOver()) {
+    for (const rangeId of await fleet.unpark()) say(`range ${rangeId} was parked`);
+    await pace(1_000);
+  }
+  await work;
 }
 
 /** Each account gets an alarm with one follower, which cannot commit in the first keyspace. */
