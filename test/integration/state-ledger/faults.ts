@@ -8,7 +8,7 @@ import { OPEN } from "../../chaos/faults/tcp-proxy.ts";
 import { holdFor, pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../kit/there.ts";
 import { rejectionOf } from "../../sim/data/rejection.ts";
-import type { Callers } from "./callers.ts";
+import { ACCOUNTS, type Callers } from "./callers.ts";
 import { type Fleet, LEASE_MS, type Member, SERVER } from "./fleet.ts";
 
 export interface Scene {
@@ -31,12 +31,18 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "cut from the peers": (scene) => cut(scene, peersOf(scene), () => holdFor(LEASE_MS)),
   // The owner dies with writes that no copy has.
   "cut, then kill": async (scene) => {
+    const { callers } = scene;
+    let sending: Promise<unknown> | undefined;
     await cut(scene, peersOf(scene), async () => {
+      // The other callers may all be waiting already.
+      const calls = ACCOUNTS.map((key) => callers.auditor.begin(key, { amount: 1, ending: 200 }));
+      sending = Promise.all(calls.map((call) => callers.send(call)));
       await holdFor(1_000);
       await there(scene.owner.node).stop("SIGKILL");
     });
     await untilServedElsewhere(scene);
     scene.fleet.startNode(scene.owner);
+    await sending;
   },
   "lost disk": async (scene) => {
     const { fleet, owner } = scene;
