@@ -1,9 +1,9 @@
 # A Python service that counts each user's visits, and forgets a user after an hour without one.
 # It uses only the standard library and has no disk: its sidecars keep the data, on three nodes.
 #
-#   npx cadastre sidecar a --keyspace visits --key-path /visits/:key --listen 127.0.0.1:8041 \
-#     --state --data-dir .cadastre/visits-a -- python3 python-state.py
-#   curl -X POST http://127.0.0.1:8041/visits/ada   # once a second sidecar is running
+#   npx cadastre sidecar a --keyspace guests --key-path /guests/:key --listen 127.0.0.1:8041 \
+#     --state --data-dir .cadastre/guests-a -- python3 python-state.py
+#   curl -X POST http://127.0.0.1:8041/guests/ada   # once a second sidecar is running
 import os
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -33,12 +33,12 @@ class Visits(BaseHTTPRequestHandler):
 
     def do_GET(self):
         if "cadastre-state" not in self.headers:
-            return self.send_error(404, "Try /visits/NAME")
+            return self.send_error(404, "Try /guests/NAME")
         self.answer(int(self.state("GET", "/rows/count") or 0))
 
     def do_POST(self):
         if "cadastre-state" not in self.headers:
-            return self.send_error(404, "Try /visits/NAME")
+            return self.send_error(404, "Try /guests/NAME")
         if self.headers["cadastre-event"] == "alarm":
             self.state("DELETE", "/rows/count")
             return self.answer(0)

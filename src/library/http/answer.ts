@@ -13,7 +13,13 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { headersToClaim } from "../request/claim.ts";
 import { checkLimits } from "../request/errors.ts";
 import { isIdempotentMethod } from "../node/repeats.ts";
-import type { Forward, ForwardTarget, RunOptions, StateContext } from "../request/context.ts";
+import type {
+  Forward,
+  ForwardTarget,
+  RequestContext,
+  RunOptions,
+  StateContext,
+} from "../request/context.ts";
 import { type RequestPath, type Start, STRAY_WRITE } from "../node/request-path.ts";
 import { digestOf, isChosenId, isComparable, routeOf } from "../request/operation.ts";
 import { callerOf, isDenial, type Sender } from "./caller.ts";
@@ -38,16 +44,19 @@ const BODY_BYTES_MAX = 1024 * 1024;
 const BODY_READ = "the request body was already read; mount the node before any body parser";
 
 /** What an HTTP handler is told about an admitted request. */
-export interface HttpContext extends StateContext {
+export interface HttpContext extends RequestContext {
   /** The whole request body; empty if there is none. */
   readonly body: Buffer;
 }
 
 /** The wrapper writes the answer, and only after it has checked the lease again. */
-export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer> = (
-  context: HttpContext,
+export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer, Context = HttpContext> = (
+  context: Context,
   request: Request,
 ) => Answer | Promise<Answer>;
+
+/** What `node.http` and `node.fastify` run. Its context has the key's `state` too. */
+export type NodeHandler<Request> = HttpHandler<Request, HttpResult, HttpContext & StateContext>;
 
 /** The options of `node.http` and `node.fastify`. */
 export interface HttpOptions extends Pick<RunOptions, "serial" | "repeatable"> {
@@ -93,7 +102,7 @@ export function isBoundToBody({ headers, method }: HttpRequest, id: string | und
 /** The returned function never rejects. */
 export function httpResponder<Request extends ServedRequest>(
   { forward, measures, path, senders, warn }: HttpNode,
-  handler: HttpHandler<Request, HttpResult>,
+  handler: NodeHandler<Request>,
   { maxBodyBytes = BODY_BYTES_MAX, repeatable, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
   checkLimits({ maxBodyBytes });

@@ -6,11 +6,10 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { PassThrough, type Readable } from "node:stream";
 import type { FastifyInstance, FastifyPluginCallback, FastifyRequest } from "fastify";
-import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
+import { type NodeHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
 import { httpForwarder } from "./forward.ts";
 import { Senders } from "./senders.ts";
 import type { Host } from "../host/host.ts";
-import type { HttpResult } from "./response.ts";
 import type { OutgoingBody } from "./streams/outgoing-body.ts";
 
 const PATHS = ["/", "/*"];
@@ -30,7 +29,7 @@ export function httpNodeOf(
 
 export function httpListener(
   node: HttpNode,
-  handler: HttpHandler<IncomingMessage, HttpResult>,
+  handler: NodeHandler<IncomingMessage>,
   options: HttpOptions,
 ): RequestListener {
   const respond = httpResponder(node, handler, options);
@@ -50,7 +49,7 @@ export function httpListener(
 /** The plugin is encapsulated: the application's other routes keep their body parsers. */
 export function fastifyPlugin(
   node: HttpNode,
-  handler: HttpHandler<FastifyRequest, HttpResult>,
+  handler: NodeHandler<FastifyRequest>,
   options: HttpOptions,
   onListener: (listener: RequestListener) => void,
 ): FastifyPluginCallback {

@@ -21,8 +21,7 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { checkClaim, checkClaims, type Claim, keyToHeader } from "../request/claim.ts";
 import { checkLimits, toError } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
-import type { HttpHandler, HttpNode, HttpOptions } from "../http/answer.ts";
-import type { HttpResult } from "../http/response.ts";
+import type { NodeHandler, HttpNode, HttpOptions } from "../http/answer.ts";
 import { CallerProofs } from "../request/caller-proof.ts";
 import { fastifyPlugin, httpListener, httpNodeOf } from "../http/listeners.ts";
 import {
@@ -238,10 +237,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   }
 
   /** A listener for `http.createServer` that serves the requests of `routes.fetch`. */
-  http(
-    handler: HttpHandler<IncomingMessage, HttpResult>,
-    options: HttpOptions = {},
-  ): RequestListener {
+  http(handler: NodeHandler<IncomingMessage>, options: HttpOptions = {}): RequestListener {
     warnOfHttpOptions(options, this.#parts.host.log);
     const listener = httpListener(this.#httpNode(), handler, options);
     this.#parts.host.onHttpListener(this.address, listener);
@@ -249,10 +245,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   }
 
   /** The same as a Fastify plugin. It serves every path under the prefix it is registered with. */
-  fastify(
-    handler: HttpHandler<FastifyRequest, HttpResult>,
-    options: HttpOptions = {},
-  ): FastifyPluginCallback {
+  fastify(handler: NodeHandler<FastifyRequest>, options: HttpOptions = {}): FastifyPluginCallback {
     warnOfHttpOptions(options, this.#parts.host.log);
     return fastifyPlugin(this.#httpNode(), handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),

@@ -25,6 +25,8 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   "cluster recover": "integration/backup/drill",
   "cluster replace": "integration/cli/manual",
   "completion fish": "cli/completion",
+  "data abandon": "cli/archive/state",
+  "keyspace create --kind --placement --replicas --state": "integration/sidecar-state/sidecar",
   "data export --to": "integration/backup/data",
   dev: "integration/cli/dev",
   "dev restart": "integration/cli/dev-cluster",

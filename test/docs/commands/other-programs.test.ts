@@ -13,6 +13,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^(\w+=\d+ )?npm (test|run fix|run check)/, "cli/bootstrap"],
   [/^HISTORY=".*" npm test /, "directory/server/lineage/histories/quick"],
   [/test\/compat\/replay\//, "compat/replay/replay"],
+  [/^LEDGER_SEED=\d+ npm run verify/, "integration/state-ledger/ledger"],
   [/^npm run verify/, "tiers/selection"],
   [/^npm install /, "integration/api/install"],
   [/^docker /, "integration/deploy/compose"],

@@ -268,6 +268,9 @@ test("flags and keyspaces that do not fit are refused by name", async () => {
     const { exit, stderr } = await verbs.run(`${base} ${flags}`);
     expect([exit, stderr]).toEqual([2, expect.stringContaining(message)]);
   }
+  const advised = await verbs.run(`${base} ${plain} --state --replicas 1 ${own}`);
+  await verbs.must(there(/`cadastre (.*?)`/.exec(advised.stderr)?.[1]).replace("NAME", "advised"));
+  expect(await (await start("advised")).ask("POST")).toBe("200 1");
   const { address } = await StateService.start();
   const taken = `--upstream ${address} --transfer-port ${address.replace(/.*:/, "")} --data-dir`;
   const { stderr } = await verbs.run(`${base} ${stateful} --state ${taken}`, freshFolder());

@@ -3,9 +3,15 @@
 import { createServer } from "node:http";
 import path from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { connect, type StateContext } from "cadastre";
-import { openLevelStore } from "cadastre/level";
+import type * as library from "../../../src/index.ts";
+import type { StateContext } from "../../../src/index.ts";
+import type * as level from "../../../src/library/level/index.ts";
 import { fire, type Order, post, statementOf, type Tools } from "../../kit/ledger/account.ts";
+
+// The package's own names, as a user has them. Their types exist only after a build.
+const [MAIN, LEVEL] = ["cadastre", "cadastre/level"];
+const { connect } = (await import(MAIN)) as typeof library;
+const { openLevelStore } = (await import(LEVEL)) as typeof level;
 
 const [id = "", keyspace = "", port = "", transferPort = "", dataDir = ""] = process.argv.slice(2);
 const cadastre = connect(process.env["CADASTRE_ENDPOINTS"] ?? "", { timeoutMs: 30_000 });

@@ -168,9 +168,11 @@ function createCommand(
   name: string,
   { replicas = STATE_REPLICAS, state }: NewKeyspace = {},
 ): string {
-  const data = state === true ? { data: "local", state, replicas } : { data: "none" };
-  const options = { kind: "hash", ...data, placement: "auto" };
-  return `\`${commandLine("keyspace create", [name], options)}\``;
+  const line =
+    state === true
+      ? commandLine("keyspace create", [name], { kind: "hash", placement: "auto", replicas, state })
+      : commandLine("keyspace create", [name], { kind: "hash", data: "none", placement: "auto" });
+  return `\`${line}\``;
 }
 
 function isWildcard(address: string): boolean {

@@ -54,8 +54,8 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
         },
         {
           run:
-            "npx cadastre sidecar c --keyspace visits --key-path /visits/:key " +
-            "--listen 127.0.0.1:8003 --state --data-dir data/c -- python3 visits.py",
+            "npx cadastre sidecar c --keyspace guests --key-path /guests/:key " +
+            "--listen 127.0.0.1:8003 --state --data-dir data/c -- python3 app.py",
           does: "also keep the service's data, on three nodes",
         },
       ]);

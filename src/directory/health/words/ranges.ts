@@ -52,7 +52,7 @@ export const RANGE_WORDS: Readonly<Record<RangeProblem, Words>> = {
   importUnfinished: ({ subject }) => [
     "warning",
     `keyspace ${subject}: an import is unfinished`,
-    "let it finish, run the same `cadastre data import` again, or give it up with " +
+    "let it finish, run the same import again, or give it up with " +
       `\`${commandLine("data abandon", [subject])}\``,
   ],
   keyRulesDiffer: ({ subject }) => [

@@ -72,7 +72,7 @@ export class States {
     const record = keyspaces.get(keyspace);
     if (record?.hasState !== true) {
       const cause = `keyspace ${keyspace} was created again without state`;
-      throw new Rejection("INVALID", `${cause}; delete it, and create it with --state`);
+      throw new Rejection("INVALID", `${cause}; use a keyspace that has it`);
     }
     if (record.isImporting !== true) return;
     void keyspaces.refreshLater();

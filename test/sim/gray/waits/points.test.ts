@@ -10,7 +10,7 @@ const ROOT = path.resolve(import.meta.dirname, "../../../..");
 /** An interface's name stands for all its members. */
 const NOT_WAITS: Record<string, string> = {
   "Cadastre implements it, and applications call it":
-    "AttemptControl Admission JointAdmission ProxyControls LogEdit NodeData",
+    "AttemptControl Admission JointAdmission ProxyControls LogEdit NodeData KeyState",
   "It is a part of the library that `takeSeat` is given, and `join` makes it":
     "RangeCopies OpenSender SeatOptions.openSender ClockSources",
   "It is synchronous, so a hang stops the process and its leases, as a crash does": `
@@ -23,7 +23,7 @@ const NOT_WAITS: Record<string, string> = {
   "It runs in the same step as EpochMemory.remember": "EpochMemory.origins.dropForeign",
   "It runs only for a damaged copy, in the same step as RangeMover.apply": "StoreDamage.forget",
   "It is the service itself: only its own request and a limited drain wait for it (law 40)":
-    "HttpHandler GrpcOptions.forward RunOptions.forward",
+    "HttpHandler AlarmHandler GrpcOptions.forward RunOptions.forward",
   "It is the type of SeatOptions.decideBounds": "DecideBounds",
 };
 
