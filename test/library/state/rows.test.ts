@@ -224,6 +224,16 @@ test("a key that has reached its size takes no more, and can still shrink", asyn
   expect(await world.rows()).toEqual({ a: "1234", b: "" });
 });
 
+test.each([1, 3])("a key that comes back has its new rows, with %i replicas", async (replicas) => {
+  const world = await StateWorld.start("level", "abc", replicas === 1 ? {} : { replicas });
+  const counts = [(await world.post(increment)).text];
+  for (const id of ["b", "a"]) {
+    await world.reached(await world.startMove(id, { settleMs: 100 }), "done");
+    counts.push((await world.post(increment)).text);
+  }
+  expect(counts).toEqual(["1", "2", "3"]);
+});
+
 test("a replica answers a stale read from its own snapshot", async () => {
   const world = await StateWorld.start("level", "abc", { replicas: 3 });
   await world.write({ a: "1" });
