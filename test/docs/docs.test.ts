@@ -55,14 +55,26 @@ test("every link leads to a file, and to a heading of it if it names one", () =>
   expect(broken).toEqual([]);
 });
 
+test("every page and heading that a message, an alert rule or a comment names exists", () => {
+  const others = ["docker-compose.yml", ...everyFile].filter(
+    (file) => !/\.(md|png|svg)$|^test\//.test(file),
+  );
+  const named = findings(others, (text) => text.match(/\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
+  const broken = named.filter((one) => {
+    const [file = "", anchor] = one.split(": ")[1]?.split("#") ?? [];
+    return !exists(file) || (anchor !== undefined && !anchors(read(file)).includes(anchor));
+  });
+  expect(named.length).toBeGreaterThan(50);
+  expect(broken).toEqual([]);
+});
+
 test("every page is listed for users, for contributors or among the decisions", () => {
   const contributing = "docs/internals/contributing.md";
   const listed = ["README.md", contributing, "docs/internals/decisions/README.md"].flatMap((page) =>
     linkTargets(read(page)).map((target) => resolved(page, target)),
   );
   const unlisted = pages.filter((page) => page.startsWith("docs/") && !listed.includes(page));
-  // The second only leads the links of released alerts to the runbook.
-  expect(unlisted).toEqual([contributing, "docs/runbook.md"]);
+  expect(unlisted).toEqual([contributing]);
   expect(read("README.md")).toContain(contributing);
 });
 

@@ -17,3 +17,11 @@ test("only the upgrade guide has notes on releases and cluster versions", () => 
   );
   expect(found).toEqual([]);
 });
+
+test("no user page rests on a law or a decision record, which promise nothing", () => {
+  const cited = /\b(?:laws?|decisions?)\s+\d+|\]\([./]*internals\//gi;
+  const found = PAGES.filter((page) => !page.startsWith("internals/")).flatMap((page) =>
+    (readPage(page).match(cited) ?? []).map((words) => `${page}: ${words}`),
+  );
+  expect(found).toEqual([]);
+});

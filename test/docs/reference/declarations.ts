@@ -117,7 +117,7 @@ export class SourceModule {
   }
 
   #member(node: ESTree.ClassElement | ESTree.TSSignature): Member | undefined {
-    if (!("key" in node) || /^(static|private) /.test(this.#of(node))) return undefined;
+    if (!("key" in node) || /^(static|private|protected) /.test(this.#of(node))) return undefined;
     if (node.key.type === "PrivateIdentifier") return undefined;
     const isOptional = node.optional === true;
     const member = { name: this.#of(node.key), isOptional, doc: this.#docOf(node) };
