@@ -86,6 +86,8 @@ export interface Setting {
   readonly withPeer: boolean;
   /** Whether the libraries are compared with the last release. */
   readonly withRelease: boolean;
+  /** Only the rows of the performance page count, so a long scenario leaves its others out. */
+  readonly isForPage: boolean;
   readonly profiles: Profiles;
   readonly cleanups: Cleanups;
   readonly say: (line: string) => void;

@@ -13,7 +13,8 @@ import { there } from "../kit/there.ts";
 import type { Scenario } from "./bench.ts";
 import { Cleanups } from "../kit/processes/cleanups.ts";
 import { etcdVersion } from "./clusters/etcd-cluster.ts";
-import { type BenchOptions, parseOptions, SCENARIOS, USAGE, UsageError } from "./options.ts";
+import { type BenchOptions, parseOptions, USAGE, UsageError } from "./options.ts";
+import { isOnPage } from "./report/layout.ts";
 import { machineFacts } from "./report/machine.ts";
 import { pagesOf } from "./report/pages.ts";
 import { JsonRow, type Row, rowsToJson } from "./report/results.ts";
@@ -56,7 +57,8 @@ async function run(options: BenchOptions): Promise<number> {
     if (isStopping()) break;
     const answer = there(answers[0]);
     const [ours = [], ...theirs] = answers.map((one) => rowsToJson(rowsOf(scenario, one), facts));
-    rows.push(...ours.flatMap((row, at) => [row, ...besideRow(at, theirs, releases)]));
+    const found = ours.flatMap((row, at) => [row, ...besideRow(at, theirs, releases)]);
+    rows.push(...(options.isForPage ? found.filter(isOnPage) : found));
     // After each scenario, so that a run that is cut short keeps what it has found.
     if (jsonFile !== undefined) writeFileSync(jsonFile, `${JSON.stringify(rows, undefined, 2)}\n`);
     // The short form shares one worker and its servers, because its numbers mean nothing.
@@ -102,7 +104,7 @@ function rowsIn(file: string): JsonRow[] {
 }
 
 function writePage(jsonFile: string): void {
-  const pages = pagesOf(rowsIn(jsonFile).filter(isOurs), SCENARIOS, (file) =>
+  const pages = pagesOf(rowsIn(jsonFile).filter(isOurs), (file) =>
     readFileSync(new URL(file, ROOT), "utf8"),
   );
   for (const [file, text] of Object.entries(pages)) {

@@ -4,6 +4,7 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { testFolder } from "../kit/folders.ts";
 import { parseOptions, SCENARIOS, UsageError } from "./options.ts";
+import { isOnPage, PAGE_ROWS } from "./report/layout.ts";
 
 test("without names all scenarios run, without a peer", () => {
   const options = parseOptions([]);
@@ -15,6 +16,13 @@ test("named scenarios run in the order given, beside the peer", () => {
   const options = parseOptions(["failover", "grants-256", "--vs", "etcd", "--json", "out.json"]);
   expect(options.scenarios.map(({ name }) => name)).toEqual(["failover", "grants-256"]);
   expect(options).toMatchObject({ withPeer: true, jsonFile: "out.json" });
+});
+
+test("--for-page runs the scenarios of the page's rows and no others, beside etcd", () => {
+  const { scenarios, sizes, withPeer } = parseOptions(["--for-page"]);
+  expect(scenarios.flatMap(({ rows }) => rows.filter(isOnPage))).toHaveLength(PAGE_ROWS.length);
+  expect(scenarios.filter(({ rows }) => !rows.some(isOnPage))).toEqual([]);
+  expect({ withPeer, rounds: sizes.rounds }).toEqual({ withPeer: true, rounds: 3 });
 });
 
 test("releases run beside this build, with or without etcd", () => {

@@ -26,6 +26,7 @@ import { renewals, renewalsMillion } from "./leases/renewals.ts";
 import { replicatedIdle } from "./replication/idle.ts";
 import { rollingRestart } from "./replication/rolling-restart.ts";
 import { replicatedWrites } from "./replication/writes.ts";
+import { isOnPage } from "./report/layout.ts";
 import { routeCached } from "./routing/route-cached.ts";
 import { routedRequest } from "./routing/routed-request.ts";
 import { stampede } from "./routing/stampede.ts";
@@ -85,6 +86,13 @@ export const SCENARIOS: readonly Scenario[] = [
   // Last, because building its copies takes longest.
   replicatedIdle,
 ];
+
+/** What `--for-page` runs. The page's row of a limited fleet needs only two of its faults. */
+const PAGE_SCENARIOS: readonly Scenario[] = [
+  ...SCENARIOS.filter(({ name }) => !name.startsWith("fleet-limited")),
+  ...limitedFleets(["slowed", "paused"]),
+].filter(({ rows }) => rows.some(isOnPage));
+const PAGE_ROUNDS = 3;
 
 const FULL: Sizes = {
   warmUpRounds: 2,
@@ -163,7 +171,7 @@ export const USAGE: string = [
   "usage: npm run bench -- [SCENARIO ...] [--vs etcd] [--json FILE] [--results FILE]",
   "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--ranges N]",
   "                        [--large N] [--quick | --short] [--profile FOLDER] [--timeout N]",
-  "                        [--fault NAME] [--room N]",
+  "                        [--fault NAME] [--room N] [--for-page]",
   "       npm run bench -- --page FILE",
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
@@ -183,6 +191,7 @@ export const USAGE: string = [
   `--timeout N     seconds after which a scenario counts as failed (${TIMEOUT_S})`,
   "--quick         smaller and shorter, for tuning: about 20 s a scenario",
   "--profile DIR   CPU profiles of servers and nodes in the last round, which they slow down",
+  `--for-page      only the rows of the performance page, beside etcd, in ${PAGE_ROUNDS} rounds`,
   "--page FILE     runs nothing: writes a run's JSON to the performance page and the README",
   "--short         everything for a moment, to see that it works",
 ].join("\n");
@@ -193,6 +202,7 @@ export interface BenchOptions {
   /** The other builds that run in turns: releases, and the folders of checkouts. */
   readonly releases: readonly string[];
   readonly isShort: boolean;
+  readonly isForPage: boolean;
   readonly jsonFile: string | undefined;
   readonly resultsFile: string | undefined;
   readonly profileFolder: string | undefined;
@@ -207,7 +217,7 @@ export class UsageError extends Error {}
 
 export function parseOptions(args: readonly string[]): BenchOptions {
   const { values, positionals } = parse(args);
-  const { vs = [], short: isShort = false } = values;
+  const { vs = [], short: isShort = false, "for-page": isForPage = false } = values;
   const folders = vs.filter((name) => name !== "etcd" && !isRelease(name));
   const unknown = folders.find((folder) => !existsSync(path.join(folder, "dist/.stamp")));
   if (unknown !== undefined) {
@@ -215,15 +225,17 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     throw new UsageError(`--vs ${unknown}: give ${choices}`);
   }
   const narrowed = values.fault === undefined ? [] : limitedFleets(values.fault.map(toFault));
+  const offered = isForPage ? PAGE_SCENARIOS : SCENARIOS;
   const scenarios = positionals.map((name) => {
-    const found = [...narrowed, ...SCENARIOS].find((scenario) => scenario.name === name);
+    const found = [...narrowed, ...offered].find((scenario) => scenario.name === name);
     if (found === undefined) throw new UsageError(`there is no scenario ${name}`);
     return found;
   });
   const base = isShort ? SHORT : values.quick === true ? QUICK : FULL;
+  const rounds = isForPage ? Math.min(base.rounds, PAGE_ROUNDS) : base.rounds;
   const sizes: Sizes = {
     ...base,
-    rounds: count("rounds", values.rounds) ?? base.rounds,
+    rounds: count("rounds", values.rounds) ?? rounds,
     measureMs: (count("seconds", values.seconds) ?? base.measureMs / 1_000) * 1_000,
     kills: count("kills", values.kills) ?? base.kills,
     nodes: count("nodes", values.nodes) ?? base.nodes,
@@ -233,10 +245,11 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     largeRanges: count("large", values.large) ?? base.largeRanges,
   };
   return {
-    scenarios: scenarios.length === 0 ? SCENARIOS : scenarios,
-    withPeer: vs.includes("etcd"),
+    scenarios: scenarios.length === 0 ? offered : scenarios,
+    withPeer: isForPage || vs.includes("etcd"),
     releases: [...RELEASES.filter((release) => vs.includes(release)), ...folders],
     isShort,
+    isForPage,
     jsonFile: values.json,
     resultsFile: values.results,
     profileFolder: values.profile,
@@ -267,6 +280,7 @@ function parse(args: readonly string[]) {
         timeout: text,
         profile: text,
         page: text,
+        "for-page": { type: "boolean" },
         quick: { type: "boolean" },
         short: { type: "boolean" },
       },

@@ -1,7 +1,5 @@
-// Prints the results of all workloads and traces, and writes the plot of
-// docs/reference/performance.md to the path given as the argument.
-import { writeFileSync } from "node:fs";
-import { plot } from "./plot.ts";
+// Prints the results of all workloads beside both other balancers. The traces are applied as their
+// total key counts, and only where CADASTRE_SAMPLE_MAPS provides them.
 import { compare, settledLevel, traces, workloads } from "./workloads.ts";
 
 const rows = [...workloads(), ...traces()].map(compare);
@@ -11,4 +9,3 @@ const lines = rows.map(({ results, workload }) => {
 });
 process.stdout.write("| workload | Cadastre | consistent hashing | greedy |\n");
 process.stdout.write(`| --- | --- | --- | --- |\n${lines.join("")}`);
-if (process.argv[2] !== undefined) writeFileSync(process.argv[2], plot(rows));

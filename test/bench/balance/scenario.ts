@@ -1,4 +1,10 @@
-/** The `balance` scenario: how even the load planner keeps the nodes, a row per workload. */
+/**
+ * The `balance` scenario: how even the load planner keeps the nodes, a row per workload.
+ *
+ * Each figure is the busiest node's load over the mean, in simulated time. The peer hashes each
+ * key, so it gives up key order, and the keys that it moves are not counted. In the flash sale and
+ * at the edge, one key alone is 1.8 times a node's share.
+ */
 
 import { there } from "../../kit/there.ts";
 import { type Finding, findingOf, type Scenario } from "../bench.ts";

@@ -13,12 +13,21 @@ import {
   sum,
 } from "../../directory/balancer/by-load/load-model.ts";
 import { there } from "../../kit/there.ts";
-import type { Row } from "./plot.ts";
 
 const NODES = nodesOf(9);
 const CHANGE_S = 70;
 const RUN_S = 900;
 const POINTS_PER_NODE = 100;
+
+interface Row {
+  readonly workload: string;
+  readonly results: readonly {
+    readonly policy: string;
+    /** The busiest node's load over the mean, for each second. */
+    readonly levels: readonly number[];
+    readonly moves: number;
+  }[];
+}
 
 export interface Workload {
   readonly name: string;

@@ -2,6 +2,9 @@
  * A fleet of Heartbeat nodes, each with its own connection, spread over the servers. They join at
  * once, take their ranges, idle, and live through a killed leader. Then etcd keeps as many leases
  * alive, over as many connections.
+ *
+ * One process plays all the nodes, which store nothing. It needs over 10,000 open files.
+ * Registrations are spaced, so joining takes about a minute.
  */
 
 import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";

@@ -2,6 +2,9 @@
  * A fleet of real nodes with default options. They join at once, take their ranges, idle, and live
  * through a killed leader. Then all are frozen until their leases have lapsed, and get their ranges
  * back. A fleet of a tenth of the size does the same afterwards.
+ *
+ * The servers run on one half of the cores and the nodes on the other. On two cores, the times to
+ * join, serve and recover therefore wait for the one core that all nodes share.
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
@@ -54,6 +57,9 @@ export const fleet: Scenario = {
     const withNodes = (count: number): Promise<Reading> =>
       onOwnCluster((own, cluster) => measure(own, cluster, count))(setting);
     const large = await withNodes(setting.sizes.fleetNodes);
+    if (setting.isForPage) {
+      return ROWS.map(({ name }) => findingOf({ ours: [large], peer: [] }, (one) => one[name]));
+    }
     const small = await withNodes(Math.ceil(setting.sizes.fleetNodes / 10));
     return ROWS.map((row, at) =>
       "against" in row

@@ -2,6 +2,8 @@
  * What it costs the leader to keep many leases alive: its processor time while every node renews in
  * every interval, above its time while nobody does. etcd gets one lease and one keep-alive for each
  * node, to which the node's keys would be attached.
+ *
+ * The nodes are simulated. etcd does not replicate a keep-alive, while a renewal is a log entry.
  */
 
 import type { GroupId } from "../../../src/common/base/brands.ts";

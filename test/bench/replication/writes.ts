@@ -1,6 +1,10 @@
 /**
  * Writes to a replicated store against etcd's Put, with the same keys and values. Three further
  * nodes that keep one copy of each range show what the replication itself costs.
+ *
+ * Each write has a receipt, and is synced on all three nodes before it is acknowledged, while etcd
+ * waits for two. The client uses `routes.withOwner` and the nodes `node.run`; `routes.fetch` costs
+ * more.
  */
 
 import {

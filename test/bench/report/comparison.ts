@@ -1,37 +1,37 @@
-/** Comparisons with other software, on one scale for rates, times and sizes. */
+/** Figures and comparisons in plain words, on one scale for rates, times and sizes. */
 
-import { HEADLINES } from "./layout.ts";
 import type { JsonRow } from "./results.ts";
 
-export interface Comparison {
-  readonly row: JsonRow;
-  readonly rival: "etcd" | "bare Node";
-  /** How many times better Cadastre is. Below 1 it is worse. */
-  readonly lead: number;
-}
-
-/** Undefined for a row that has no ratio, or compares Cadastre with itself. */
-export function comparisonOf(row: JsonRow): Comparison | undefined {
-  const { ratio, unit } = row;
-  const word = /\b(etcd|bare)\b/.exec(row.against ?? "")?.[0];
-  if (word === undefined || ratio === null || ratio <= 0) return undefined;
+/** How many times better Cadastre is than the peer. Below 1 it is worse. */
+export function leadOf({ peer, unit, value }: JsonRow): number | undefined {
+  if (value === null || peer === null) return undefined;
+  if (value === peer) return 1;
   // Microseconds a second are a cost, and any other count a second is a rate.
-  const lead = unit.includes("/s") && !unit.startsWith("us/") ? ratio : 1 / ratio;
-  return { row, rival: word === "etcd" ? word : "bare Node", lead };
+  const isRate = unit.includes("/s") && !unit.startsWith("us/");
+  return isRate ? value / peer : peer / value;
 }
 
-/** The best first. */
-export function comparisonsOf(rows: readonly JsonRow[]): Comparison[] {
-  return rows.flatMap((row) => comparisonOf(row) ?? []).toSorted((a, b) => b.lead - a.lead);
+/** "1.4 times worse than etcd". If one figure is zero, there is no factor. */
+export function comparisonText(lead: number, peer: string): string {
+  const verdict = `${lead > 1 ? "better" : "worse"} than ${peer}`;
+  const factor = Math.max(lead, 1 / lead);
+  if (factor === Infinity) return verdict;
+  const rounded = factor.toLocaleString("en-US", { maximumSignificantDigits: 2 });
+  return rounded === "1" ? `level with ${peer}` : `${rounded} times ${verdict}`;
 }
 
-/** "1.4 times worse than etcd". `peer` names the rival more exactly. */
-export function comparisonText({ lead, rival }: Comparison, peer: string = rival): string {
-  const factor = Math.max(lead, 1 / lead).toLocaleString("en-US", { maximumSignificantDigits: 2 });
-  if (factor === "1") return `level with ${peer}`;
-  return `${factor} times ${lead > 1 ? "better" : "worse"} than ${peer}`;
+/** Times are shown in the unit that a person would say: "83 ms", not "0.0829 s". */
+export function plainFigure(value: number, unit: string, spread?: JsonRow["spread"]): string {
+  let scale = 1;
+  if (unit === "s" && value < 1) scale = 1_000;
+  if (unit === "us") scale = 1 / 1_000;
+  const figure = `${digitsOf(value * scale)} ${scale === 1 ? unit : "ms"}`;
+  if (spread === undefined || spread === null) return figure;
+  const lowest = digitsOf(spread.min * scale);
+  const highest = digitsOf(spread.max * scale);
+  return lowest === highest ? figure : `${figure} (${lowest}–${highest})`;
 }
 
-export function labelOf({ name, what }: JsonRow): string {
-  return HEADLINES.find(([one]) => one === name)?.[1] ?? what.replace(/^./, (c) => c.toUpperCase());
+function digitsOf(value: number): string {
+  return value.toLocaleString("en-US", { maximumSignificantDigits: value < 100 ? 2 : 3 });
 }

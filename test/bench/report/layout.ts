@@ -1,83 +1,98 @@
-/**
- * The layout of docs/reference/performance.md: its headline rows, and the topics of all other rows.
- */
+/** The rows of docs/reference/performance.md, in its order and its words. */
 
-/** A row's name, a label for the chart and the README, and what a reader must know beside it. */
-type Headline = readonly [name: string, label: string, detail: string];
+export interface PageRow {
+  /** The row's name in a run's JSON. */
+  readonly name: string;
+  readonly what: string;
+  /** Completes "2 times better than". A row without one shows no comparison. */
+  readonly peer?: string;
+  /** The peer is Cadastre itself, so the row is neither a win nor a loss. */
+  readonly isOwnPeer?: boolean;
+  readonly isInReadme?: boolean;
+  /** What the scenario has subtracted from its figure, and the page adds again. */
+  readonly offset?: number;
+}
 
-export const HEADLINES: readonly Headline[] = [
-  [
-    "routed-request",
-    "CPU time of routes.request",
-    "a small routed request, client and node together",
-  ],
-  ["sidecar", "Requests through a sidecar", "small GETs to its own service"],
-  ["replicated-writes", "Writes to three replicas", "256 writers on `cadastre/level`"],
-  ["grants-client", "Grants through the library", "one range each, 256 at a time"],
-  ["grants-batch", "Grants in batches", "128 ranges a call, from raw HTTP/2"],
-  ["grants-256-raw", "Grants as unary calls", "256 at a time, from raw HTTP/2"],
-  ["grant-1", "Latency of one grant", "on an idle cluster, p50, from grpc-js"],
-  ["lookup-stream-txn", "Lookups in batches", "linearizable, 256 keys each, on raw HTTP/2 streams"],
-  [
-    "lookups-256",
-    "Lookups as unary calls",
-    "256 at a time, from raw HTTP/2; the limit is a grpc-js echo server",
-  ],
-  ["watch-fanout", "Delay to 1,000 watchers", "at 500 changes a second, p99"],
-  ["failover", "Outage if the leader is killed", "until the next grant, p50"],
-  ["failover-paused", "Outage if the leader freezes", "until the next grant, p50"],
-  ["million-ranges", "Memory for a million ranges", "resident on the largest server"],
-  ["node-drain-pause", "Pause of a range in a drain", "its longest request, p99 over the ranges"],
-  ["overload", "Goodput under overload", "unary grants offered at three times the capacity"],
+const DEFAULT_LEASE_S = 10;
+
+export const PAGE_ROWS: readonly PageRow[] = [
+  {
+    name: "routed-request",
+    what: "CPU time of a routed request",
+    peer: "plain `node:http`",
+    isInReadme: true,
+  },
+  {
+    name: "sidecar",
+    what: "Requests through a sidecar",
+    peer: "a bare Node proxy",
+    isInReadme: true,
+  },
+  { name: "replicated-writes", what: "Writes to three replicas of your data", peer: "etcd" },
+  {
+    name: "state",
+    what: "Updates of a key's state in the library",
+    peer: "`store.update`",
+    isOwnPeer: true,
+  },
+  {
+    name: "sidecar-state",
+    what: "Updates of a key's state through a sidecar",
+    peer: "a proxy that stores nothing",
+  },
+  {
+    name: "grants-client",
+    what: "Grants through the library, 256 at a time",
+    peer: "etcd's writes",
+    isInReadme: true,
+  },
+  {
+    name: "tls-grants",
+    what: "Those grants with TLS, roles and the audit log",
+    peer: "Cadastre without them",
+    isOwnPeer: true,
+  },
+  { name: "grants-batch", what: "Grants in batches of 128", peer: "etcd's transactions" },
+  { name: "grants-256-raw", what: "Grants as unary calls, 256 at a time", peer: "etcd's writes" },
+  { name: "grant-1", what: "Latency of one grant", peer: "one etcd write", isInReadme: true },
+  { name: "lookup-stream-txn", what: "Lookups in batches of 256", peer: "etcd's transactions" },
+  { name: "lookups-256", what: "Lookups as unary calls, 256 at a time", peer: "etcd's reads" },
+  {
+    name: "watch-fanout",
+    what: "Delay of a change to 1,000 watchers, p99",
+    peer: "etcd",
+    isInReadme: true,
+  },
+  { name: "failover", what: "Outage if the Raft leader is killed", peer: "etcd", isInReadme: true },
+  { name: "failover-paused", what: "Outage if the Raft leader freezes", peer: "etcd" },
+  { name: "gray-failures", what: "Leases lost to slow disks and dead connections", peer: "etcd" },
+  {
+    name: "node-failover",
+    what: "Longest outage of a killed node's keys, with 10 s leases",
+    offset: DEFAULT_LEASE_S,
+  },
+  { name: "service-failover", what: "Outage if a sidecar's service is killed" },
+  {
+    name: "node-drain-pause",
+    what: "Pause of a range in a drain, p99",
+    peer: "the last release",
+    isOwnPeer: true,
+  },
+  {
+    name: "million-ranges",
+    what: "A server's memory for a million ranges",
+    peer: "etcd with a million keys",
+    isInReadme: true,
+  },
+  { name: "renewals", what: "The leader's CPU for the leases of 1,000 nodes", peer: "etcd" },
+  { name: "fleet-served", what: "Time until 1,000 new nodes serve 100,000 ranges" },
+  {
+    name: "fleet-limited-500-recovery",
+    what: "Recovery of 500 stalled nodes, on throttled servers",
+    peer: "etcd's leases",
+  },
 ];
 
-/** A row's name, what it measures and what it is compared with, in the README's words. */
-type ReadmeRow = readonly [name: string, ours: string, peer: string];
-
-/** The README takes its wins and its losses from here, the earlier ones first. */
-export const README_ROWS: readonly ReadmeRow[] = [
-  ["routed-request", "CPU time of a routed request", "plain `node:http`"],
-  ["grants-client", "Grants through the library, 256 at a time", "etcd's writes"],
-  ["failover", "Outage if the Raft leader is killed", "etcd"],
-  ["grant-1", "Latency of one grant", "one etcd write"],
-  ["sidecar", "Requests through a sidecar", "a bare Node proxy"],
-  ["lookups-256", "Lookups of one key, 256 at a time", "etcd's reads"],
-  ["million-ranges", "Memory for a million ranges", "etcd with a million keys"],
-  ["watch-fanout", "Delay of a change to 1,000 watchers, p99", "etcd"],
-  ["lookup-stream-txn", "Lookups in batches", "etcd's batched reads"],
-  ["grants-batch", "Grants in batches of 128", "etcd's batched writes"],
-  ["idle-server", "CPU of an idle server", "etcd"],
-  ["failover-paused", "Outage if the Raft leader freezes", "etcd"],
-  ["replicated-writes-raw", "Writes to three replicas of your data", "etcd's writes"],
-  [
-    "fleet-limited-500-recovery",
-    "Recovery of 500 stalled nodes, on throttled servers",
-    "etcd's leases",
-  ],
-];
-
-export const README_ROW_COUNT = 8;
-
-/** Rows that stay in the JSON for scripts, and are not on the page. */
-export const UNLISTED: ReadonlySet<string> = new Set([
-  // The former name of another row.
-  "renewals-per-node",
-  // Differences between two clusters, which are smaller than their noise.
-  "shards-idle",
-  "shards-idle-memory",
-]);
-
-/** Each heading with the names of its scenarios. Other pages link to these headings. */
-export const TOPICS: Readonly<Record<string, RegExp>> = {
-  "Requests and routing": /^(route|sidecar$|proxy|guard|stampede)/,
-  Grants: /^grant/,
-  "Lookups and watches": /^(lookup|watch)/,
-  Overload: /^overload/,
-  TLS: /^tls/,
-  "Failover and hand-overs": /^(failover|gray-|node-|service-|deploy|move-)/,
-  Leases: /^(renewals|mass-expiry)/,
-  "Replicated data": /^(replicated|rolling-restart|state$|sidecar-state)/,
-  "Large maps": /^(million-ranges|large-node|shards|fleet|heartbeat-fleet)/,
-  Balancing: /^(re)?balance/,
-  "Starting and idling": /^(start|idle)/,
-};
+export function isOnPage({ name }: { readonly name: string }): boolean {
+  return PAGE_ROWS.some((row) => row.name === name);
+}

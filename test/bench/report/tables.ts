@@ -1,12 +1,8 @@
-/**
- * Benchmark results as Markdown: the report that a run prints, and the tables of
- * docs/reference/performance.md. Both are made from the JSON rows alone.
- */
+/** The report that a run prints, in Markdown. It is made from the JSON rows alone. */
 
 import type { JsonRow } from "./results.ts";
 
-/** The page has only these. A run's own report adds the floors and the aims. */
-export const COLUMNS: readonly string[] = ["Row", "What", "Cadastre", "Peer", "Ratio"];
+const COLUMNS = ["Row", "What", "Cadastre", "Peer", "Ratio", "Floor", "Aim", "Verdict"];
 
 /** Everything that a run has found. */
 export function toReport(rows: readonly JsonRow[]): string {
@@ -18,7 +14,7 @@ export function toReport(rows: readonly JsonRow[]): string {
     verdictOf(row),
   ]);
   return [
-    ...table([...COLUMNS, "Floor", "Aim", "Verdict"], lines),
+    ...table(COLUMNS, lines),
     "",
     ...floorLines(rows),
     "",
@@ -36,7 +32,7 @@ function floorLines(rows: readonly JsonRow[]): string[] {
   return [`${held.length} of ${judged.length} floors hold.`, ...listed("These do not", lost)];
 }
 
-export function listed(words: string, rows: readonly JsonRow[]): string[] {
+function listed(words: string, rows: readonly JsonRow[]): string[] {
   const names = rows.map(({ name }) => `\`${name}\``);
   return rows.length === 0 ? [] : [`${words}: ${names.join(", ")}.`];
 }
@@ -50,7 +46,7 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [line(head), line(head.map(() => "---")), ...rows.map(line)];
 }
 
-export function cellsOf(row: JsonRow): readonly string[] {
+function cellsOf(row: JsonRow): readonly string[] {
   const { value, peer, ratio, unit } = row;
   return [
     `\`${row.name}\``,
@@ -61,7 +57,7 @@ export function cellsOf(row: JsonRow): readonly string[] {
   ];
 }
 
-export function verdictOf({ value, ok, aimMet }: JsonRow): string {
+function verdictOf({ value, ok, aimMet }: JsonRow): string {
   if (value === null) return "**FAILED**";
   if (ok === false) return "**below floor**";
   if (aimMet === true) return "meets aim";
@@ -74,6 +70,6 @@ function spreadText(spread: JsonRow["spread"]): string {
   return ` (${short(spread.min)} to ${short(spread.max)})`;
 }
 
-export function short(value: number): string {
+function short(value: number): string {
   return value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 }

@@ -2,6 +2,8 @@
  * What the directory is asked when the one owner of all hot ranges is in trouble: first overloaded
  * for longer than its lease, then killed. Clients, storage nodes and the router are real processes;
  * the store behind the nodes is played here, and so is the operator who names a successor.
+ *
+ * The clients fill two cores. If that keeps the node overloaded for 90 s, the scenario fails.
  */
 
 import { fork } from "node:child_process";

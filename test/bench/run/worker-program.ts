@@ -20,6 +20,7 @@ const setting: Setting = {
   sizes: options.sizes,
   withPeer: IS_TODAY && options.withPeer && etcdVersion() !== undefined,
   withRelease: IS_TODAY && !options.isShort,
+  isForPage: options.isForPage,
   profiles: new Profiles(IS_TODAY ? options.profileFolder : undefined, say),
   cleanups,
   say,

@@ -101,20 +101,22 @@ export const millionRanges: Scenario = { name: "million-ranges", rows: ROWS, run
 async function measure(setting: Setting): Promise<readonly Finding[]> {
   const { largeRanges } = setting.sizes;
   const real = await withRealNodes(setting, largeRanges);
-  const released = await withReleasedNodes(setting, largeRanges);
-  const small = await onOwnCluster(setting, Math.ceil(largeRanges / 10));
-  const large = await onOwnCluster(setting, largeRanges);
   const etcd = setting.withPeer ? await etcdFootprint(setting, largeRanges) : undefined;
   const finding = (ours: number, peer?: number): Finding => ({
     ours: overRounds([ours]),
     peer: peer === undefined ? undefined : overRounds([peer]),
     note: "",
   });
+  const memory: Finding = {
+    ...finding(real.residentMb, etcd?.residentMb),
+    note: `${largeRanges} ranges, real nodes: ${real.nodeCount}`,
+  };
+  if (setting.isForPage) return [memory];
+  const released = await withReleasedNodes(setting, largeRanges);
+  const small = await onOwnCluster(setting, Math.ceil(largeRanges / 10));
+  const large = await onOwnCluster(setting, largeRanges);
   return [
-    {
-      ...finding(real.residentMb, etcd?.residentMb),
-      note: `${largeRanges} ranges, real nodes: ${real.nodeCount}`,
-    },
+    memory,
     finding(real.ownedS, released?.ownedS),
     finding(large.restartS, etcd?.restartS),
     ...GROWTH.map(([, field]) => finding(large[field], small[field])),

@@ -1,6 +1,9 @@
 /**
  * Four metadata shards with a keyspace each. While they are small, they take turns with a cluster
  * of one shard, for the cost of an idle shard and of a grant. Then they get 1,000,000 ranges.
+ *
+ * All grants come from one client, which holds small batches back. Many clients with few calls each
+ * do not get that saving.
  */
 
 import type { GroupId } from "../../../src/common/base/brands.ts";

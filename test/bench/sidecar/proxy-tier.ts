@@ -2,6 +2,8 @@
  * What a routing tier costs: HAProxy and nginx with the recipes of deploy/, beside `cadastre
  * gateway`, in front of the same three sidecars. nginx asks the gateway for owners, so that the
  * cost of its lookups can be told from the sidecars' own work.
+ *
+ * Only the tier's CPU time counts, and that of nginx includes the gateway's time for its lookups.
  */
 
 import { connect } from "../../../src/index.ts";

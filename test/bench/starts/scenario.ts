@@ -1,6 +1,8 @@
 /**
  * The CPU time of starting: an import, a verb and a server, each beside a Node that only loads the
  * packages that it cannot do without.
+ *
+ * A start that is not counted fills the code cache. The peer has none.
  */
 
 import { fileURLToPath } from "node:url";

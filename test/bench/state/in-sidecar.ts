@@ -2,6 +2,8 @@
  * What state costs in a sidecar: three sidecars with three replicas, beside three bare proxies that
  * make the same four exchanges and keep the rows in a Map. Each has a service of its own, and each
  * request goes straight to its key's owner.
+ *
+ * The sidecars sync every request on three disks before they answer, and the proxies store nothing.
  */
 
 import { fileURLToPath } from "node:url";

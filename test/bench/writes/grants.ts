@@ -2,6 +2,9 @@
  * Grants against etcd's writes, both sent to the leader. Each grant is of another unowned range,
  * and each call has a request id of its own. Each Put is of another key, with a value that makes
  * etcd's request as long as ours.
+ *
+ * From grpc-js, the generator is often the bottleneck for both systems, so etcd's own rate differs
+ * between rows. The raw HTTP/2 generator leaves the cores to the servers.
  */
 
 import { METHODS } from "../../../src/common/wire/methods.ts";

@@ -2,6 +2,9 @@
  * Overload: grants are offered at three times the rate that the cluster has just sustained,
  * whatever it answers, each with a deadline of one second and no retry. Meanwhile a real storage
  * node with default leases, which has nothing to do with those grants, must go on serving.
+ *
+ * Only grants that are answered within that second count. Capacity is measured with 256 calls in
+ * flight and varies nearly twofold between runs, so the share varies too, and can exceed 100 %.
  */
 
 import * as grpc from "../../../src/library/client/grpc/index.ts";

@@ -1,6 +1,10 @@
 /**
  * Fleets whose servers have a CPU limit of twice what their idle leader uses. They lose the leader
  * in three ways, and come back from a slowdown and two pauses. etcd then gets the same limit.
+ *
+ * That is the same share of a core, and not twice etcd's own idle share. Recovery is sampled every
+ * 0.5 s, so 0 means less than that. Messages are counted in the nodes' process: each call, ping,
+ * dial and TLS handshake.
  */
 
 import { there } from "../../../kit/there.ts";

@@ -1,6 +1,10 @@
 /**
  * Faults that kill nothing outright: how many leases they cost, and how long no write is
  * acknowledged. Each contestant meets each fault with a new cluster and its default settings.
+ *
+ * strace delays the syncs of both systems, and a proxy before each server forgets the clients'
+ * connections. A lease is lost when its holder has to give it up. Cadastre's client may have fewer
+ * connections to lose than etcd's, which use all members.
  */
 
 import type { Finding, Scenario, Setting } from "../../bench.ts";
@@ -91,7 +95,7 @@ type Harms = readonly (readonly Harm[])[];
 
 async function measure(setting: Setting): Promise<readonly Finding[]> {
   const { say, sizes, withPeer } = setting;
-  const rounds = Math.min(sizes.rounds, ROUNDS_MAX);
+  const rounds = setting.isForPage ? 1 : Math.min(sizes.rounds, ROUNDS_MAX);
   const contestants = Object.entries({ Cadastre: ourRig, etcd: etcdRig }).slice(
     0,
     withPeer ? 2 : 1,

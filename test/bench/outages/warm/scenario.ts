@@ -2,6 +2,8 @@
  * A rolling deploy of nodes that take seconds to load a range, in two fleets: one with an
  * `incoming` listener, and one without. Requests are sent at a fixed rate whatever the answers, so
  * a range that stalls counts with every request that it keeps waiting.
+ *
+ * A range is asked for every 400 ms, so the client can miss that much of a pause.
  */
 
 import type { Routes } from "../../../../src/index.ts";
