@@ -1,6 +1,10 @@
 /**
  * Real servers under real faults: `npm run chaos`. Prints what was done, and every violation with
  * its seed and how to repeat it. The exit code is 0 only when nothing failed.
+ *
+ * With --routed, time in which the machine does not run the harness is not counted, because the
+ * harness carries all traffic between the servers. The report gives it as `starvedMs`. If it is a
+ * large part of the run, the run says little about recovery.
  */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

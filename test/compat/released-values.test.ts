@@ -1,6 +1,8 @@
 // Whatever a program of the last release can build or implement is still assignable to today's
 // type: a value of every type in its docs, and the arguments of every function and method there. So
 // a new member must be optional, also in a type that programs mostly read (decision 0098).
+//
+// Of a function with overloads, only the last one's arguments are checked strictly.
 import path from "node:path";
 import { expect, test } from "vitest";
 import { LAST_RELEASE, moduleOf, releasedBuild, TODAY } from "../kit/processes/builds.ts";

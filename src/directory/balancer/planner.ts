@@ -1,5 +1,5 @@
 /**
- * The planner (laws 34 and 35, decision 0123). A round has four steps. Each is a folder, and
+ * The planner (laws 34 and 35, decision 0056). A round has four steps. Each is a folder, and
  * imports only from the steps before it, from step.ts and from tuning.ts.
  *
  * 1. observe/ remembers what the log and the nodes have told this server: crashes, readiness, load.

@@ -1,4 +1,7 @@
 // The y-websocket server's own binary, which keeps documents only in memory: editors converge.
+//
+// The server is pinned to 0.1.1, its last release for Yjs 13. An override in package.json gives its
+// unused persistence our own `level`, so that an install compiles no second LevelDB.
 import { randomUUID } from "node:crypto";
 import path from "node:path";
 import { afterAll, expect } from "vitest";

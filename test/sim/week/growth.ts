@@ -1,5 +1,8 @@
 // Which holders grow with the churn (law 45). A leak grows between nearly any two samples, in
 // proportion to the rounds. What is kept for a time, or only fluctuates, soon stops doing so.
+//
+// A leak is missed if it adds less than an entry in every other round, or less than a quarter of
+// its holder.
 import { there } from "../../kit/there.ts";
 import type { Size, Sizes } from "./heap.ts";
 

@@ -1,4 +1,4 @@
-// What keeps a large fleet from overloading its cluster (decision 0113), on virtual time.
+// What keeps a large fleet from overloading its cluster (decision 0147), on virtual time.
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AGENDA_TUNING } from "../../../../../src/directory/balancer/view/agenda/agenda.ts";
 import { localError } from "../../../../../src/library/client/errors.ts";

@@ -1,4 +1,4 @@
-// How the planner leaves time for the renewals of a large fleet (decision 0113), on virtual time.
+// How the planner leaves time for the renewals of a large fleet (decision 0147), on virtual time.
 import { expect, test, vi } from "vitest";
 import { Agenda } from "../../../../../src/directory/balancer/view/agenda/agenda.ts";
 import { Blame } from "../../../../../src/directory/balancer/observe/blame/blame.ts";
