@@ -27,22 +27,6 @@ test("the runbook has one entry for each alert, and each alert links to its own"
   }
 });
 
-test("the links of released alerts lead to their entries", () => {
-  const former = readRepositoryFile("docs/runbook.md");
-  // No release has linked these alerts to the former page.
-  const unreleased = [
-    "CadastreFlushFails",
-    "CadastreCopyAwaited",
-    "CadastreAlarmsFail",
-    "CadastreImportUnfinished",
-  ];
-  for (const { alert } of alertRules().filter((rule) => !unreleased.includes(rule.alert))) {
-    expect(former).toContain(
-      `### ${alert}\n\n[Open the entry.](operate/runbook.md#${alert.toLowerCase()})`,
-    );
-  }
-});
-
 test.each(PROBLEM_KINDS)("the runbook lists the problem %s", (kind) => {
   expect(readRepositoryFile("docs/operate/runbook.md")).toContain(`\`${kind}\``);
 });

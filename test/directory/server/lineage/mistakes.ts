@@ -22,7 +22,7 @@ const ROUND_MS = 8_000;
 type Images = Readonly<Record<State, Image | undefined>>;
 const IMAGES = new Map<number, Promise<Images>>();
 
-/** The combinations that do harm, as docs/reference/lineage.md lists them. */
+/** The combinations that do harm, as docs/reference/recovery.md lists them. */
 export function expectedHarms({ directory, servers, store }: Mistake): Harm[] {
   if (directory !== store) return [];
   if (servers === "empty" && store === "empty") return ["missing", "lost"];
