@@ -32,6 +32,6 @@ test("every link of a packed page leads to something that is packed", () => {
 });
 
 test("what only contributors need is left out", () => {
-  const theirs = /^(test|\.ci|docs\/internals)\//;
+  const theirs = /^(test|\.ci|docs\/internals)\/|SPEC\.md$/;
   expect(packed.filter((file) => theirs.test(file))).toEqual([]);
 });
