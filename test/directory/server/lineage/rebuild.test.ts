@@ -135,6 +135,23 @@ test.each([
   await site.untilRead("first");
 });
 
+test("a deletion that would hide the nodes' data is refused until the rebuild has ended", async () => {
+  const site = await Site.filled("ab");
+  await site.kill();
+  await site.rebuild(["a", "b"]);
+  await site.cli("keyspace create kv --kind hash --data none");
+  await site.cli("keyspace create purged --data none");
+  const refused = await site.cli("keyspace delete kv --yes --force");
+  expect(refused.stderr).toContain("would hide the data that the nodes have of it");
+  expect(refused.stderr).toContain("`cadastre cluster rebuild --generation 2`");
+  expect((await site.cli("keyspace delete purged --yes --purge-data")).stderr).toBe("");
+  await site.rebuild(["a", "b"], { generation: 2 });
+  for (const id of "ab") site.start(id);
+  await site.untilRead("first");
+  await site.cli("backup resume --accept-data-loss");
+  expect((await site.cli("keyspace delete kv --yes --force")).stdout).toContain("Deleted");
+});
+
 test("a mistyped node can be removed by its name", async () => {
   const site = await Site.filled("ab");
   await site.rebuild(["a", "b", "bb"]);

@@ -3,7 +3,14 @@
  * whether or not the caller waits.
  */
 
+import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { bool, uint } from "../../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { commandLine } from "../../../../common/base/text/command-line.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import { isRebuilding } from "../../../machine/shard/restore/gate.ts";
+import type { CallHost } from "../../calls/call-host.ts";
+import { type ShardQuery, shardQuery } from "../../calls/shard-queries.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -17,6 +24,10 @@ import { KEYSPACE_USE, type KeyspaceUse, OWNERS_NAMED_MAX } from "./keyspace-par
 
 /** How long one call waits for the end. */
 const WAIT_MS = 500;
+
+const IS_REBUILDING: ShardQuery<number, boolean> = shardQuery("IsRebuilding", uint, bool, (view) =>
+  isRebuilding(view.shard),
+);
 
 export const deleteKeyspace: Handler<"deleteKeyspace"> = async (groups, request, context) => {
   const unfit = await readBarrier(groups.root, context);
@@ -42,6 +53,9 @@ export const deleteKeyspace: Handler<"deleteKeyspace"> = async (groups, request,
   const use = { query: KEYSPACE_USE, question: keyspaceId, keyspaceId };
   const purgesData = request.purgeData === true || undefined;
   if (!keyspaceProfile(groups.rootState, keyspaceId).isDeleting) {
+    const target = { keyspaceId, name: request.keyspace };
+    const hiding = purgesData ? undefined : await refuseInRebuild(groups, target, context);
+    if (hiding !== undefined) return failed(hiding);
     const uses = await surveyShards(groups, use, context);
     if (!uses.ok) return uses;
     const inUse =
@@ -64,6 +78,29 @@ export const deleteKeyspace: Handler<"deleteKeyspace"> = async (groups, request,
   const waitsMs = left.ok ? left.value.parts.map(({ leasesMs }) => leasesMs) : [];
   return answer(keyspaceId, false, Math.max(0, ...waitsMs));
 };
+
+/**
+ * An operator who has created a keyspace with the wrong settings would delete it and try again. But
+ * the name then starts above the nodes' data, and no later rebuild would look at that data.
+ */
+async function refuseInRebuild(
+  groups: CallHost,
+  { keyspaceId, name }: { readonly keyspaceId: number; readonly name: string },
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  const { generation, version } = groups.rootState;
+  if (generation === 0 || version < DURABILITY_VERSION) return undefined;
+  const asked = { query: IS_REBUILDING, question: keyspaceId, keyspaceId };
+  const survey = await surveyShards(groups, asked, context);
+  if (!survey.ok) return survey.error;
+  if (!survey.value.parts.includes(true)) return undefined;
+  const rebuild = commandLine("cluster rebuild", [], { generation: generation + 1 });
+  const message =
+    `the rebuild has not ended, and deleting keyspace ${name} would hide the data that the nodes ` +
+    `have of it; keep it, and correct its settings by beginning again with \`${rebuild}\`, or ` +
+    "add --purge-data if that data may be erased";
+  return refusal("INVALID", message, { field: "purge_data" });
+}
 
 function refuseInUse(name: string, uses: readonly KeyspaceUse[]): api.Refusal | undefined {
   const owned = uses.reduce((sum, { ownedCount }) => sum + ownedCount, 0);
