@@ -65,7 +65,7 @@ export async function exportData(context: ArchiveContext, terms: ExportTerms): P
 
 function checkNotImporting({ isImporting, name }: KeyspaceRecord): void {
   if (isImporting !== true) return;
-  const message = `keyspace ${name} has an unfinished import, so some of its keys may lack rows`;
+  const message = `keyspace ${name} has an unfinished import, so it has only a part of its data`;
   throw new ArchiveError("mismatch", message, "finish the import first; see `cadastre status`");
 }
 

@@ -1,7 +1,7 @@
 /**
  * The import of an export into a keyspace. The files have each key once, and an owner writes only
  * what is absent. So a batch or the whole import can be repeated, and no progress is kept anywhere.
- * A keyspace with state is marked meanwhile, so that no request or alarm sees a part of a key.
+ * The keyspace is marked meanwhile, so that no request or alarm sees a part of the export.
  */
 
 import {
@@ -67,7 +67,7 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
     const message = `keyspace ${keyspace.name} is not empty: it has all of this export already`;
     throw new ArchiveError("notEmpty", message, "use it as it is, or import into another one");
   }
-  if (keyspace.hasState === true && keyspace.isImporting !== true) {
+  if (keyspace.isImporting !== true) {
     await markImporting(context, owners, true);
     // This tells every owner of the mark, and finds what was written until it knew.
     await countPresent(context, owners, parts, terms.id).catch(async (error: unknown) => {
@@ -86,8 +86,7 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
       }
     };
   });
-  if (keyspace.hasState === true) await markImporting(context, owners, false);
-  else await owners.checkKeyspace();
+  await markImporting(context, owners, false);
   const missingCopies = await awaitCopies(context, totalOf(parts, "bytes"));
   checkRunning(stopped);
   return { manifest, foundEntries, missingCopies };

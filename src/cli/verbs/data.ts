@@ -42,8 +42,8 @@ export function dataCommand(world: VerbWorld): CommandModule {
       const abandoning = data
         .command("abandon")
         .description(
-          "Give up an unfinished import into a keyspace with state, so that it serves requests " +
-            "and runs alarms again. What was imported stays, and some keys may lack rows.",
+          "Give up an unfinished import, so that the keyspace serves requests again. What was " +
+            "imported stays, and the other keys or rows are missing.",
         )
         .argument("<keyspace>", "a keyspace with an unfinished import", parseName)
         .option("--yes", "confirm that it keeps a part of the export")

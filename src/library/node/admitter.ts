@@ -153,6 +153,8 @@ export class Admitter {
       const message = `this node did not join for keyspace ${keyspace}; see \`cadastre status\``;
       return notReady(message, { rangeId, cause: "unready" }, FAULT_RETRY_MS);
     }
+    const importing = keyspaces.refuseImporting(keyspace);
+    if (importing !== undefined) return failed(importing);
     const isWrite = options.readOnly !== true;
     const replicated = moving?.mover.owned.serving(rangeId);
     const obstacle = replicated?.obstacle(isWrite);

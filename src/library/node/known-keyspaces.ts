@@ -10,9 +10,9 @@
 import { generationOfEpoch } from "../fence/lineage/own-data.ts";
 import type { Granted } from "../fence/lineage/keyspace-kinds.ts";
 import { leaseCall } from "../client/calls/lease-call.ts";
-import { asCoordinationError } from "../client/errors.ts";
+import { asCoordinationError, localRefusal } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
-import type { KeyspaceRecord } from "../../common/wire/api.ts";
+import type { KeyspaceRecord, Refusal } from "../../common/wire/api.ts";
 import type { Host } from "../host/host.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 
@@ -20,6 +20,7 @@ import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 const GROWTH_MIN = 16;
 /** The identity of a keyspace whose name no earlier one has had, in a cluster never restored. */
 const FIRST_OF_NAME = "0/0";
+const IMPORT_RETRY_MS = 250;
 
 export interface KnownOptions {
   readonly own: readonly string[];
@@ -64,6 +65,14 @@ export class KnownKeyspaces {
 
   get(name: string): KeyspaceRecord | undefined {
     return this.#records.get(name);
+  }
+
+  /** Nothing tells a node that an import has ended, so each refusal also asks for a later read. */
+  refuseImporting(name: string): Refusal | undefined {
+    if (this.#records.get(name)?.isImporting !== true) return undefined;
+    void this.refreshLater();
+    const message = `keyspace ${name} is being imported; wait until that has ended`;
+    return localRefusal("TRANSIENT", message, { retryAfterMs: IMPORT_RETRY_MS });
   }
 
   /** Queues a read, unless the copy has all that the node needs for the granted range. */

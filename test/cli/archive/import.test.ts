@@ -102,9 +102,31 @@ test.each(["a", "k010", "k0105", "z"])("a keyspace with its own key %s is refuse
   expect(world.contents("a")).toEqual({ [key]: "mine" });
 });
 
-test("an import never replaces what an application writes meanwhile", async () => {
+test("no owner serves a part of an export, from the first batch until the import is whole", async () => {
+  const world = await MoverWorld.start("ab");
+  await world.split("z");
+  await world.move("b", "z");
+  const [folder, interrupt] = [await MemoryFolder.of(DATA), new AbortController()];
+  beforeEachRequest(world, "importBatch", (count) => count === 2 && interrupt.abort());
+  await expect(importInto(world, folder, interrupt.signal)).rejects.toThrow("interrupted");
+  for (const key of ["k039", "z"]) {
+    await expect(world.append(key, "mine", { deadlineMs: 3_000 })).rejects.toThrow(
+      "keyspace kv is being imported",
+    );
+  }
+  const { problems } = await world.cadastre.client.directory.getVerdict({});
+  expect(problems).toMatchObject([{ kind: "importUnfinished", subject: "kv" }]);
+  await importInto(world, folder);
+  await world.append("empty", "mine");
+  expect(brief(world.contents("a"))).toEqual(brief({ ...DATA, empty: "mine" }));
+});
+
+test("an import never replaces what a listener writes meanwhile", async () => {
   const world = await MoverWorld.start("a");
-  beforeEachRequest(world, "importBatch", () => world.append("k010", "mine"));
+  const entries = [{ key: utf8ToBytes("k010"), value: utf8ToBytes("mine") }];
+  beforeEachRequest(world, "importBatch", () =>
+    world.store("a").write({ namespace: "kv", entries }),
+  );
   const importing = importInto(world, await MemoryFolder.of(sample(20, 10)));
   await expect(importing).rejects.toThrow("keyspace kv is not empty");
   expect(world.contents("a")).toEqual({ k010: "mine" });

@@ -125,8 +125,8 @@ test("a write just before the mark stops the import, which leaves no mark", asyn
 
 test("a node writes no batch without the mark", async () => {
   const { world } = await start();
-  const context = await contextOf(world, await exportOf(undefined));
-  const keyspace = { ...context.keyspace, hasState: undefined };
+  const context = await contextOf(world, await exportOf(true));
+  const keyspace = { ...context.keyspace, isImporting: true };
   const importing = importData({ ...context, keyspace }, { id: "x", onWriting: () => {} });
   await expect(importing).rejects.toThrow("keyspace kv is not marked as being imported");
   expect(world.contents("a")).toEqual({});
@@ -171,13 +171,13 @@ test("the rows of a key are exported as of one write, although they span pages",
   expect([first, last].map((key) => contents[textOf(key)])).toEqual([`${pages}`, `${pages}`]);
 });
 
-test("`data abandon` ends the mark once it is confirmed, and only state has one", async () => {
+test("`data abandon` ends the mark once it is confirmed, and only local data has one", async () => {
   const placed = new VirtualNodes({ count: 1 });
   await placed.create({ state: true, data: "local" });
-  await placed.create({}, "plain");
+  await placed.create({ data: "none" }, "plain");
   const mark = (keyspace: string) =>
     placed.run(placed.client.keyspaces.updateKeyspace({ keyspace, isImporting: true }));
-  await expect(mark("plain")).rejects.toThrow("keyspace plain has no state");
+  await expect(mark("plain")).rejects.toThrow("keyspace plain has no local data");
   await mark("kv");
   expect((await placed.cli("data abandon kv")).stderr).toContain("add --yes");
   expect((await placed.cli("keyspace show kv")).stdout).toMatch(/state +importing/);

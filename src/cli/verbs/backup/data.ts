@@ -109,7 +109,7 @@ export function runAbandon(
     const abandoned = (await findKeyspace(client, name, call)).isImporting === true;
     if (abandoned && !yes) {
       throw new CliError({
-        message: `keyspace ${name} would serve a part of the export, in which keys may lack rows`,
+        message: `keyspace ${name} would serve only a part of the export`,
         remedy: "stop the import and add --yes, or run it again to complete it",
         exit: EXIT.conflict,
       });

@@ -84,7 +84,7 @@ export interface KeyspaceRecord extends OptionalSettings {
   readonly pendingMinInSync?: number | undefined;
   /** Each key has rows and an alarm: `context.state`. Fixed at creation. Absent: false. */
   readonly hasState?: boolean | undefined;
-  /** With `hasState`: an import has begun and not finished, so no request or alarm runs. */
+  /** An import of data has begun and not finished, so no request or alarm runs. */
   readonly isImporting?: boolean | undefined;
   /** In-sync copies that the ranges lack together. Absent: none. */
   readonly missingCopies?: number | undefined;
@@ -167,6 +167,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
 });
 
 const KEY_STATE: Need = [DURABILITY_VERSION, "a keyspace with state"];
+const DATA_IMPORT: Need = [DURABILITY_VERSION, "an import of data"];
 
 export interface CreateKeyspaceRequest extends OptionalSettings {
   /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
@@ -258,7 +259,7 @@ export interface UpdateKeyspaceRequest extends OptionalSettings {
   readonly renewIntervalMs: number;
   /** Copies of each range, the owner's included. Default: unchanged. */
   readonly replicas?: number | undefined;
-  /** Begins or ends an import into a keyspace with state. Default: unchanged. */
+  /** Begins or ends an import of data. Default: unchanged. */
   readonly isImporting?: boolean | undefined;
 }
 
@@ -282,7 +283,7 @@ export const updateKeyspace: Rpc<
   scope: inKeyspace,
   retry: "requestId",
   group: "root",
-  needs: (request) => (request.isImporting === undefined ? versionNeeded(request) : KEY_STATE),
+  needs: (request) => (request.isImporting === undefined ? versionNeeded(request) : DATA_IMPORT),
   onSplit: "byHandler",
   request: refined(message(updateFields), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;

@@ -110,7 +110,7 @@ export interface KeyspaceFields extends StoredSettings {
   readonly pendingMinInSync?: number | undefined;
   /** Each key has rows and an alarm. Fixed at creation. From cluster version 8. */
   readonly hasState?: boolean | undefined;
-  /** With `hasState`: an import has begun and not finished. In an update, false ends it. */
+  /** An import of data has begun and not finished. In an update, false ends it. */
   readonly isImporting?: boolean | undefined;
 }
 

@@ -23,14 +23,13 @@ import { HandlerState, type StateAccess } from "./handler-state.ts";
 import { RESULT_BYTES_MAX, tooLarge } from "./limits.ts";
 import { STATE_STORES, type StateStore, type StoreView } from "./state-store.ts";
 
-const IMPORT_RETRY_MS = 250;
 const ENDED = "the request has ended, and with it the right to its key's state; await each use";
 
 export interface StatesParts {
   readonly store: StateStore;
   /** The same store, as the application gave it. */
   readonly mover: object;
-  readonly keyspaces: Pick<KnownKeyspaces, "get" | "refreshLater">;
+  readonly keyspaces: Pick<KnownKeyspaces, "get" | "refreshLater" | "refuseImporting">;
   readonly wall: WallClock;
 }
 
@@ -69,15 +68,12 @@ export class States {
   /** Throws unless the keyspace's state may be used now. */
   checkUsable(keyspace: string): void {
     const { keyspaces } = this.parts;
-    const record = keyspaces.get(keyspace);
-    if (record?.hasState !== true) {
+    if (!this.has(keyspace)) {
       const cause = `keyspace ${keyspace} was created again without state`;
       throw new Rejection("INVALID", `${cause}; use a keyspace that has it`);
     }
-    if (record.isImporting !== true) return;
-    void keyspaces.refreshLater();
-    const message = `keyspace ${keyspace} is being imported; wait until that has ended`;
-    throw new Rejection("TRANSIENT", message, { retryAfterMs: IMPORT_RETRY_MS });
+    const refusal = keyspaces.refuseImporting(keyspace);
+    if (refusal !== undefined) throw new Rejection(refusal.reason, refusal.message, refusal);
   }
 
   /** The caller must close the result. A read at a replica has no admission, and so no `writer`. */

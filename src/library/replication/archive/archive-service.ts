@@ -83,8 +83,8 @@ export class ArchiveService {
     // An import looks at every range again after it has set its mark, so all owners learn of it.
     const isLooking =
       request.kind === "exportPage" && request.cursor === undefined && terms.mayImport;
-    if ((isLooking || kind === "importBatch") && !this.#mayImport(keyspace))
-      await this.#reread(keyspace);
+    const isMarked = this.#with.keyspaces.get(keyspace)?.isImporting === true;
+    if ((isLooking || kind === "importBatch") && !isMarked) await this.#reread(keyspace);
     const epoch = request.epoch as Epoch;
     const key = span.startKey;
     const admitted = seat.guard({ keyspace, key, epoch, isGated: true, isCounted: true });
@@ -114,7 +114,10 @@ export class ArchiveService {
     return (keyspaces.get(name)?.dataKind ?? "local") === "local";
   }
 
-  /** The node runs alarms and requests until its own copy of the record has the import's mark. */
+  /**
+   * The node runs alarms and requests until its own copy of the record has the import's mark. The
+   * last release's command sets no mark, and knows no state.
+   */
   #mayImport(name: string): boolean {
     const record = this.#with.keyspaces.get(name);
     return record !== undefined && (record.hasState !== true || record.isImporting === true);

@@ -94,8 +94,9 @@ export function refuseLongBoundary(field: string): Refusal {
 
 export function importFindings(root: RootState): Finding[] {
   const cause = "its import is running or was interrupted, and no request or alarm runs meanwhile";
-  return stateKeyspaces(root)
-    .filter(({ isImporting }) => isImporting)
+  return root.keyspaces
+    .toValues()
+    .filter(({ isDeleting, isImporting }) => isImporting && !isDeleting)
     .map(({ settings: { name } }) => {
       return { kind: "importUnfinished", subject: name, keyspace: name, cause };
     });

@@ -136,8 +136,8 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
     return failed(refusal("INVALID", message, { field: "replicas" }));
   }
   const { isImporting } = request;
-  if (isImporting !== undefined && groups.rootState.keyspaces.get(keyspaceId)?.hasState !== true) {
-    const message = `keyspace ${name} has no state, so its imports are not marked; leave that out`;
+  if (isImporting !== undefined && dataKind !== "local") {
+    const message = `keyspace ${name} has no local data, so it takes no import; leave that out`;
     return failed(refusal("INVALID", message, { field: "is_importing" }));
   }
   const flaw = tenantsFlaw(request, kind);
