@@ -202,7 +202,7 @@ class RedisStore:
             raise Refused(f"the sender's data of epoch {epoch} has been dropped or replaced")
 
     def _expect_admitted(self, cluster):
-        """The epochs and stamps of an unrelated cluster say nothing about this data (law 49)."""
+        """The epochs and stamps of an unrelated cluster say nothing about this data."""
         state = self.state
         if not cluster.lineage and (state.lineage or state.cluster_id not in ("", cluster.id)):
             raise Refused(f"cluster {cluster.id} has not admitted the data of this node")

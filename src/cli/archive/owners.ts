@@ -29,6 +29,7 @@ const CALL_MS = 15_000;
 const PATIENCE_MS = 30_000;
 const SHOWN_BYTES = 64;
 const MANUAL = ", and the keyspace's placement is manual";
+const NO_NODE = ", so check that a node serves the keyspace";
 /** An attempt at a large range may outlast the patience by itself. */
 const ATTEMPTS_MIN = 5;
 
@@ -198,7 +199,7 @@ export class Owners {
     const { epoch, group, keyspace, rangeId } = range;
     if (nodeId === undefined) {
       const isManual = this.#with.keyspace.placement === "manual";
-      throw new TransientError(`range ${rangeId} has no owner${isManual ? MANUAL : ""}`);
+      throw new TransientError(`range ${rangeId} has no owner${isManual ? MANUAL : NO_NODE}`);
     }
     const name = `${group}/${nodeId}`;
     const known = this.#peers.get(name);

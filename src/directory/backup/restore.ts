@@ -81,8 +81,8 @@ export async function restoreBackup(
   checkRestore(backup, options);
   if (clusterId === header.clusterId && !options.isOldClusterDead) {
     throw new BackupError(
-      `the configuration has the id of the cluster that was backed up, ${clusterId}`,
-      "give another cluster.id, or add --old-cluster-dead if none of its servers will run again",
+      `the configuration states or derives the id of the cluster that was backed up, ${clusterId}`,
+      "set another cluster.id, or add --old-cluster-dead if none of its servers will run again",
     );
   }
   return await restoreImage(image, options);

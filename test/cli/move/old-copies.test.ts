@@ -119,7 +119,7 @@ test("a node that was removed too early keeps its data, and the operator is told
   const count = world.keysOn("a");
   await world.handOver("a");
   await world.stop("a");
-  expect((await world.cli("node remove a")).stderr).toContain("Its disk still has 3 old copies");
+  expect((await world.cli("node remove a")).stderr).toContain("has forgotten 3 old copies");
   await world.must("balancer pause --for 1h");
   await world.start("a");
   await world.pass(SESSION_MS);

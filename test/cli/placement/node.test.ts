@@ -156,7 +156,7 @@ describe("node remove", () => {
     const removed = await operator.must("node remove a --accept-data-loss --yes");
     expect(removed).toBe(
       "Removed a. Its id is free.\n" +
-        "Starting over in 2 ranges (1.9.0, 1.9.2): " +
+        "Starting empty in 2 ranges (1.9.0, 1.9.2): " +
         "no other node is known to have a complete copy.\n",
     );
     await operator.wait(20_000);

@@ -85,7 +85,8 @@ export async function runImport(
     });
   });
   const lines = [`Imported ${amountText(manifest)} into keyspace ${target.keyspace}.`];
-  if (foundEntries > 0) lines.push(`It had ${countText(foundEntries, "key")} of them already.`);
+  if (foundEntries > 0)
+    lines.push(`It had ${countText(foundEntries, unitOf(manifest))} of them already.`);
   if (missingCopies !== 0) {
     lines.push("Every in-sync copy has them, but some ranges lack copies: see `cadastre status`.");
   }
@@ -170,26 +171,40 @@ function run<T>(
 function reporters(context: CliContext): Pick<ArchiveContext, "onProgress" | "onRetry"> {
   const isTerminal = context.stderr.columns !== undefined;
   let [shownAtMs, retriedAtMs] = [systemClock.nowMs(), -Infinity];
+  let lastLine = "";
+  const noteOnce = (line: string): void => {
+    if (line !== lastLine) context.note(line);
+    lastLine = line;
+  };
   return {
     onProgress: ({ bytes, share, step }) => {
       if (systemClock.nowMs() - shownAtMs < (isTerminal ? REDRAW_MS : LINE_MS)) return;
       shownAtMs = systemClock.nowMs();
       const of = step === "exporting" ? " of the ranges" : "";
-      const line = `${step}: ${sizeText(bytes)}, ${Math.floor(100 * share)} %${of}`;
+      const line =
+        step === "replicating"
+          ? "waiting a while for the missing copies"
+          : `${step}: ${sizeText(bytes)}, ${Math.floor(100 * share)} %${of}`;
       if (isTerminal) context.showProgress(line);
-      else context.note(line);
+      else noteOnce(line);
     },
     onRetry: (why) => {
       if (systemClock.nowMs() - retriedAtMs < RETRY_LINE_MS) return;
       retriedAtMs = systemClock.nowMs();
       context.showProgress("");
-      context.note(`trying again, because ${why}`);
+      noteOnce(`trying again, because ${why}`);
     },
   };
 }
 
-function amountText({ parts }: Manifest): string {
-  return `${countText(totalOf(parts, "entries"), "key")} (${sizeText(totalOf(parts, "bytes"))})`;
+/** A key with state is stored as several records: its rows, its alarm and its version. */
+function unitOf({ hasState }: Manifest): string {
+  return hasState === true ? "record" : "key";
+}
+
+function amountText(manifest: Manifest): string {
+  const { parts } = manifest;
+  return `${countText(totalOf(parts, "entries"), unitOf(manifest))} (${sizeText(totalOf(parts, "bytes"))})`;
 }
 
 function summaryJson(

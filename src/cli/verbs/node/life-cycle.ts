@@ -202,14 +202,14 @@ async function removeNode(
     });
     if (oldCopies === 0) return;
     context.note(
-      `Its disk still has ${oldCopiesText(oldCopies)}, which the cluster has now forgotten. ` +
-        "Erase its store and its data directory before you use them again.",
+      `The cluster has forgotten ${oldCopiesText(oldCopies)} on that node's disk. If the disk ` +
+        "still exists, erase its store and its data directory before you use them again.",
     );
   });
 }
 
 function removalLine(fallback: LossFallback): string {
-  const verb = fallback.nodeId === undefined ? "Starting over" : "Falling back";
+  const verb = fallback.nodeId === undefined ? "Starting empty" : "Falling back";
   return `${verb} in ${fallbackText(fallback)}.`;
 }
 

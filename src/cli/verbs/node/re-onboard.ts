@@ -28,7 +28,7 @@ interface ReOnboardOptions {
 }
 
 const OWN_DATA =
-  "It keeps what that store has of them. An older image has old values, of unknown age.";
+  "They have what that store has: nothing if it is empty, and old values if it is an older image.";
 
 export function registerReOnboard(node: Command, context: CliContext, world: VerbWorld): void {
   const reOnboard = node

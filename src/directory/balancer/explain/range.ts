@@ -193,7 +193,7 @@ function awaitDataText(
     labels: "start it with the label",
     draining: `undrain it with \`${commandLine("node undrain", [nodeId])}\`, or start it again`,
     down:
-      "start it, or accept the loss with " +
+      `start ${nodeId}, or if its disk is lost, accept that with ` +
       `\`${commandLine("node remove", [nodeId], { "accept-data-loss": true, yes: true })}\``,
     silent: "check that it runs",
     storeFails: "free or replace its disk",

@@ -118,7 +118,10 @@ export function firstStartProblems({
     return [`cluster.servers: must list 1, 3, 5, 7 or 9 servers, not ${count}, ${unless}`];
   }
   const problems: string[] = [];
-  if (!isIdGiven) problems.push("cluster.id: must be given with cluster.join");
+  if (!isIdGiven)
+    problems.push(
+      "cluster.id: must be given with cluster.join; `cadastre cluster members` shows it",
+    );
   if (count < 2) {
     problems.push(
       "cluster.servers: with cluster.join, must also list an existing server of the cluster",

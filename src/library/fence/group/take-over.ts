@@ -167,10 +167,10 @@ export class TakeOver {
     const { record } = hold;
     const lowest = copies?.provenEpoch?.(record) ?? epochs.lowWater(keyspace, span);
     if (lowest >= record.mustHoldEpoch) return undefined;
-    const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
+    const known = lowest === 0 ? "lacks its data" : `knows it up to epoch ${lowest} only`;
     const hasReplica = record.descriptor.replicas.filter(({ inSync }) => inSync).length > 1;
     const remedy = hasReplica
-      ? "an in-sync replica takes it over, so make sure that one is running"
+      ? "an in-sync replica takes it over as soon as one is running"
       : "check this node's data directory and volume, or grant it to a node that has its data, " +
         "or accept the loss with " +
         `\`${commandLine("node re-onboard", [owner.nodeId])}\``;

@@ -96,7 +96,7 @@ test("re-onboarding is refused while the node with the newest copy is down", asy
     /a has a complete copy of range \S+ from \S+ ago; start that node/,
   );
   const removed = await site.cli("node remove a --accept-data-loss --yes");
-  expect(removed.stdout).toMatch(/Starting over in 1 range .*: no other node is known to have a/);
+  expect(removed.stdout).toMatch(/Starting empty in 1 range .*: no other node is known to have a/);
   await site.cli("node re-onboard b --yes");
   await site.untilRead(NOT_FOUND);
 });
@@ -162,7 +162,7 @@ test("an older image that returns after its range has started empty is set aside
   await site.kill("b");
   await site.pass(40_000);
   expect((await site.cli("node remove b --accept-data-loss --yes")).stdout).toMatch(
-    /Starting over/,
+    /Starting empty/,
   );
   site.start("c");
   await site.drain("a");

@@ -339,7 +339,10 @@ function checkOwn({ identity }: TlsMaterial, own: OwnIdentity, path: string): vo
   if (identity?.role === own.role && identity.name === (own.name ?? identity.name)) return;
   const found = identity === undefined ? "has no identity" : `is for ${identityText(identity)}`;
   const needed = `cadastre://${own.role}/${own.name ?? "NAME"}`;
-  throw new TlsError(`${path} ${found}; this process needs a certificate with the URI ${needed}`);
+  throw new TlsError(
+    `${path} ${found}; this process needs a certificate with the URI ${needed}, so check which ` +
+      "file it is given: CADASTRE_CREDENTIALS and CADASTRE_TLS_CERT override a configuration file",
+  );
 }
 
 // Checks a server's certificate as its callers will. With `tls.mode: accept` nobody dials with TLS
