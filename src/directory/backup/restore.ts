@@ -82,7 +82,7 @@ export async function restoreBackup(
   if (clusterId === header.clusterId && !options.isOldClusterDead) {
     throw new BackupError(
       `the configuration states or derives the id of the cluster that was backed up, ${clusterId}`,
-      "set another cluster.id, or add --old-cluster-dead if none of its servers will run again",
+      "give another cluster.id, or add --old-cluster-dead if none of its servers will run again",
     );
   }
   return await restoreImage(image, options);

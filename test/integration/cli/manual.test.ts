@@ -54,6 +54,8 @@ const BEFORE: readonly (readonly [RegExp, ...string[]])[] = [
   [/^(demo (put|get|load)|data)/, "demo put apple red"],
   [/^data import/, "data export demo --to saved", "keyspace create copy --placement auto"],
   [/^data import/, "demo node n2 --keyspace copy --listen 127.0.0.1:7602 --data-dir n2"],
+  [/^data abandon copy/, "keyspace create copy"],
+  [/^data abandon NAME/, "keyspace create NAME"],
 ];
 
 afterEach(cleanUp);
