@@ -82,7 +82,7 @@ describe("ranges with local data", () => {
     expect(await operator.must(explain)).toContain("when the lease ends, the range waits for");
     await operator.stopNode("a");
     await operator.wait(30_000);
-    expect(await operator.must(explain)).toMatch(/waits for a, which has its data .*; start it/);
+    expect(await operator.must(explain)).toMatch(/waits for a, which has its data .*; start a, /);
     expect(await operator.json(explain)).toMatchObject({
       placementReason: "awaitingData",
       holderNodeId: "a",

@@ -204,7 +204,8 @@ function unitOf({ hasState }: Manifest): string {
 
 function amountText(manifest: Manifest): string {
   const { parts } = manifest;
-  return `${countText(totalOf(parts, "entries"), unitOf(manifest))} (${sizeText(totalOf(parts, "bytes"))})`;
+  const count = countText(totalOf(parts, "entries"), unitOf(manifest));
+  return `${count} (${sizeText(totalOf(parts, "bytes"))})`;
 }
 
 function summaryJson(

@@ -71,7 +71,8 @@ export async function restore(
   const next =
     cluster.servers.length === 1
       ? "Start the server."
-      : `Restore every other server alike (each must print this checksum: ${lineage}), and start them all.`;
+      : `Restore every other server alike (each must print this checksum: ${lineage}), ` +
+        "and start them all.";
   context.print({
     json: () => ({ serverId: server.id, dataDir, clusterId, generation, lineage }),
     text: () =>
@@ -109,7 +110,8 @@ export async function rebuild(
   const start =
     servers.length === 1
       ? "Start the server."
-      : `Prepare every other server alike (each must print this checksum: ${lineage}), and start them all.`;
+      : `Prepare every other server alike (each must print this checksum: ${lineage}), ` +
+        "and start them all.";
   context.print({
     json: () => ({ serverId: server.id, dataDir, clusterId: cluster.id, generation, lineage }),
     text: () =>

@@ -28,7 +28,7 @@ interface ReOnboardOptions {
 }
 
 const OWN_DATA =
-  "They have what that store has: nothing if it is empty, and old values if it is an older image.";
+  "Those ranges start empty, unless the store has them. An older image has old values.";
 
 export function registerReOnboard(node: Command, context: CliContext, world: VerbWorld): void {
   const reOnboard = node
