@@ -181,6 +181,15 @@ test("what is printed when ready has addresses, folder, pids and three commands"
   ]);
 });
 
+test("with TLS it names the admin's one file, or else its three parts", () => {
+  const ready = { name: "dev", clusterId: "0", folder, servers: [], tookMs: 0, tls: folder };
+  const variables = () =>
+    readyWords({ ...ready, command: "cadastre", endpointsFlag: "" }).match(/CADASTRE_\w+/g);
+  expect(variables()).toEqual(["CADASTRE_TLS_CA", "CADASTRE_TLS_CERT", "CADASTRE_TLS_KEY"]);
+  writeFileSync(path.join(folder, "admin.creds"), "");
+  expect(variables()).toEqual(["CADASTRE_CREDENTIALS"]);
+});
+
 test("commands are written as they can be run from where the user is", () => {
   expect(commandWords({ script: "/usr/bin/cadastre", cwd: folder })).toBe("cadastre");
   expect(commandWords({ script: "x.cjs", cwd: process.cwd() })).toBe("npx cadastre");

@@ -52,8 +52,8 @@ export type StorageErrorCode = (typeof STORAGE_ERROR_CODES)[number];
 
 const KEEP =
   "this server is quarantined; to replace it while the others have a quorum, keep the directory " +
-  "aside, start a server with a new id, an empty directory and cluster.join, and run " +
-  "`cadastre cluster replace`";
+  "aside, start a server with a new id, an empty directory and cluster.join (with TLS, also a " +
+  "certificate for that id), and run `cadastre cluster replace`";
 
 const REMEDIES: Record<StorageErrorCode, string> = {
   notInitialised: "give the directory that the server was created with, or create the server first",

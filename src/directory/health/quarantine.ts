@@ -24,7 +24,7 @@ export function quarantineFinding(subject: string, cause: string): Finding {
   const remedy =
     "check that it has its own volume, and not an older copy; if its data is lost or damaged, " +
     "keep the directory aside, start a server with a new id, an empty directory and " +
-    "cluster.join, and run `cadastre cluster replace`";
+    "cluster.join (with TLS, also a certificate for that id), and run `cadastre cluster replace`";
   const summary = `server ${subject} ${QUARANTINED}`;
   return { kind: "serverDown", subject, summary, cause, remedy };
 }

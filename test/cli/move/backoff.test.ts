@@ -40,6 +40,7 @@ test("a drain that cannot converge waits twice as long each time, and ends once 
   const { exitCode, stderr } = await operator.run("node drain a --wait");
   expect([exitCode, movers.admitting("k")]).toEqual([0, ["b"]]);
   expect(stderr.match(new RegExp(`Range ${rangeId}: .* waits \\d+s more`, "g"))).toHaveLength(1);
+  expect(stderr.match(/^Waiting for a to hand over 1 range\.$/gm)).toHaveLength(1);
 });
 
 test("the problem ends with the drain, and a split ends the wait", async () => {

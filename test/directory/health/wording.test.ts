@@ -141,6 +141,7 @@ test("`cluster replace` is offered for one lost volume of three, and not for two
   expect(await screenWith(1, abstention)).toMatch(
     /^degraded: server 3 is quarantined\n.*\nserver 3 .*cluster replace`\n {2}cause: .*is gone\n/,
   );
+  expect(await screenWith(1, abstention)).toContain("a certificate for that id");
   const screen = await screenWith(2, abstention);
   expect(screen).toMatch(/^no quorum: server 2 is quarantined \(and 1 more\)\n.*\(2 inactive\)/);
   expect(screen).toMatch(/^the root group has no quorum: start .*cluster recover`$/m);

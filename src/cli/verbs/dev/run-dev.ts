@@ -267,7 +267,10 @@ export function readyWords(args: {
   ].join("\n");
 }
 
+/** A folder that another CA has filled may have only the three separate files. */
 function adminExports(folder: string): readonly string[] {
+  const credentials = path.join(folder, "admin.creds");
+  if (existsSync(credentials)) return [`  export CADASTRE_CREDENTIALS=${shellWord(credentials)}`];
   const files = { CA: "ca.pem", CERT: "admin.pem", KEY: "admin-key.pem" };
   return Object.entries(files).map(
     ([name, file]) => `  export CADASTRE_TLS_${name}=${shellWord(path.join(folder, file))}`,

@@ -59,6 +59,8 @@ async function untilHandedOver(
     }
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
     if (emptyLooks === 2) return node;
+    if (waitedMs === DELAYS_EVERY_MS && emptyLooks === 0)
+      context.note(`Waiting for ${nodeId} to hand over ${countText(node.rangesMovable, "range")}.`);
     if (waitedMs % DELAYS_EVERY_MS === 0) for (const line of await newDelays()) context.note(line);
     await world.sleep(POLL_MS);
   }
