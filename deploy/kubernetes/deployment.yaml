@@ -85,7 +85,7 @@ spec:
       # image must have glibc and libstdc++, as those based on Debian or Ubuntu do.
       initContainers:
         - name: cadastre
-          image: REGISTRY/cadastre:0.7.0
+          image: REGISTRY/cadastre:0.8.0
           command: [cp, -Rf, /app, /usr/local/bin/node, /opt/cadastre]
           resources:
             requests: { cpu: 100m, memory: 64Mi }

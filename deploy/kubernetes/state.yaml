@@ -76,7 +76,7 @@ spec:
             capabilities: { drop: [ALL] }
       containers:
         - name: cadastre
-          image: REGISTRY/cadastre:0.7.0
+          image: REGISTRY/cadastre:0.8.0
           args:
             - sidecar
             - $(POD_NAME)

@@ -1,10 +1,10 @@
 // The setting `maxClusterVersion` holds the cluster version for as long as any member has it.
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
+import { requireVersion } from "../../../src/directory/server/calls/versions.ts";
 import { loadConfig } from "../../../src/directory/server/config/load.ts";
 import { backupOf, restore } from "../backup/support.ts";
-import { requestId, ROOT, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { ROOT, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { holding } from "./held-cluster.ts";
 
 const [ONE, TWO, THREE, FOUR] = [1, 2, 3, 4] as [ServerId, ServerId, ServerId, ServerId];
@@ -16,7 +16,7 @@ async function found(initial: Readonly<Record<number, number>>) {
   const olds = new Set<number>();
   const cluster = new VirtualCluster({
     coreOf: holding((id) => holds.get(id)),
-    versionOf: (id) => (olds.has(id) ? 7 : undefined),
+    versionOf: (id) => (olds.has(id) ? 8 : undefined),
   });
   const settled = async (): Promise<number> => {
     await cluster.clock.advance(5_000);
@@ -45,73 +45,66 @@ async function found(initial: Readonly<Record<number, number>>) {
   return { add, change, cluster, holds, olds, restart, settled };
 }
 
-test.each([7, 8])("a cluster that is founded with %i rises to it", async (hold) => {
+test.each([8, 9])("a cluster that is founded with %i rises to it", async (hold) => {
   const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
   expect(cluster.root.version).toBe(hold);
   expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
 });
 
 test.each([ONE, TWO, THREE])("server %i alone holds it, also while it is down", async (id) => {
-  const { cluster, holds, settled } = await found({ [id]: 7 });
-  expect(cluster.root.version).toBe(7);
+  const { cluster, holds, settled } = await found({ [id]: 8 });
+  expect(cluster.root.version).toBe(8);
   cluster.crash(id);
-  expect(await settled()).toBe(7);
+  expect(await settled()).toBe(8);
   holds.clear();
   cluster.restart(id);
-  expect(await settled()).toBe(8);
+  expect(await settled()).toBe(9);
 });
 
 test("the lowest setting counts, and the version rises when the last is removed", async () => {
-  const { cluster, holds, restart } = await found({ 1: 7, 2: 8, 3: 7 });
+  const { cluster, holds, restart } = await found({ 1: 8, 2: 9, 3: 8 });
   const versions = [cluster.root.version];
   holds.clear();
   for (const id of cluster.ids) versions.push(await restart(id));
-  expect(versions).toEqual([7, 7, 7, 8]);
+  expect(versions).toEqual([8, 8, 8, 9]);
 });
 
 test("what a server said before it was rolled back does not raise the version", async () => {
-  const { holds, olds, restart } = await found({ 1: 7 });
+  const { holds, olds, restart } = await found({ 1: 8 });
   olds.add(THREE);
   await restart(THREE);
   holds.clear();
-  expect(await restart(ONE)).toBe(7);
+  expect(await restart(ONE)).toBe(8);
 });
 
-test("every server, and a client through it, refuses a feature and names the holder", async () => {
-  const { cluster, holds, olds, restart } = await found({ 2: 7 });
-  await cluster.create("kv");
-  const terms = { keyspace: "kv", leaseDurationMs: 0, renewIntervalMs: 0, splitBytes: 0 };
+test("every server refuses a feature of the next version, and names the holder", async () => {
+  const { cluster, holds, olds, restart } = await found({ 2: 8 });
+  const refusalAt = (id: ServerId) =>
+    cluster.result(requireVersion(cluster.core(id).groups, "a novelty", WAIT, 9));
   const message =
-    "balancing as a setting of the keyspace needs cluster version 8, and the cluster is at 7, " +
+    "a novelty needs cluster version 9, and the cluster is at 8, " +
     "held by maxClusterVersion on server 2; restart without that setting once you need no rollback";
-  for (const id of cluster.ids) {
-    const request = { ...terms, requestId: requestId("update", cluster.root.revision) };
-    const answer = await cluster.result(cluster.at(id).keyspaces.updateKeyspace(request, WAIT));
-    expect(answer).toMatchObject({ error: { reason: "DENIED", message } });
-  }
-  const placed = new VirtualNodes(cluster);
-  const refused = async (): Promise<string> =>
-    (await placed.error(placed.client.keyspaces.updateKeyspace(terms))).message;
-  expect(await refused()).toContain(message);
+  for (const id of cluster.ids)
+    expect(await refusalAt(id)).toMatchObject({ reason: "DENIED", message });
   holds.clear();
   olds.add(TWO);
   await restart(TWO);
-  expect(await refused()).toContain("upgrade and start every server");
+  expect((await refusalAt(ONE))?.message).toContain("upgrade and start every server");
 });
 
 test("a setting below the cluster's version stops nothing, and is warned of once", async () => {
   const { cluster, holds, restart } = await found({});
-  holds.set(TWO, 7);
-  expect(await restart(TWO)).toBe(8);
+  holds.set(TWO, 8);
+  expect(await restart(TWO)).toBe(9);
   await cluster.create("kv", 1, TWO);
   const warned = cluster.warnings.filter(({ event }) => event === "maxClusterVersionPassed");
   expect(warned.map(({ server }) => server)).toEqual([TWO]);
 });
 
 test("a server that joins with a setting below the cluster's version is told so", async () => {
-  const { add } = await found({ 4: 7 });
+  const { add } = await found({ 4: 8 });
   const message =
-    "server 4 has maxClusterVersion 7, and the cluster is at 8 already; " +
+    "server 4 has maxClusterVersion 8, and the cluster is at 9 already; " +
     "restart it without that setting";
   expect(await add(FOUR)).toMatchObject({ error: { message } });
 });
@@ -119,35 +112,35 @@ test("a server that joins with a setting below the cluster's version is told so"
 test("a server that joins with the last release is told to upgrade", async () => {
   const { add, olds } = await found({});
   olds.add(FOUR);
-  const message = "server 4 does not support cluster version 8; upgrade it";
+  const message = "server 4 does not support cluster version 9; upgrade it";
   expect(await add(FOUR)).toMatchObject({ error: { message } });
 });
 
 test("a server that joins holds the version until it is removed", async () => {
-  const { add, change, cluster, holds, restart, settled } = await found({ 1: 7, 4: 7 });
+  const { add, change, cluster, holds, restart, settled } = await found({ 1: 8, 4: 8 });
   expect(await add(FOUR)).toMatchObject({ ok: true });
   holds.delete(ONE);
-  expect(await restart(ONE)).toBe(7);
+  expect(await restart(ONE)).toBe(8);
   const holders = async () =>
     (await cluster.answer(cluster.at(TWO).cluster.getStatus({}, WAIT))).versionHolds;
-  expect(await holders()).toEqual([{ serverId: 4, maxClusterVersion: 7 }]);
+  expect(await holders()).toEqual([{ serverId: 4, maxClusterVersion: 8 }]);
   expect(await change({ removeServerIds: [FOUR] })).toMatchObject({ ok: true });
-  expect(await settled()).toBe(7);
+  expect(await settled()).toBe(8);
   await cluster.answer(cluster.at(ONE).cluster.removeServer({ serverId: FOUR }, WAIT));
-  expect([await settled(), await holders()]).toEqual([8, undefined]);
+  expect([await settled(), await holders()]).toEqual([9, undefined]);
 });
 
 test("a restore keeps the version while it is held, and never lowers it", async () => {
-  const { cluster, holds, settled } = await found({ 1: 7 });
+  const { cluster, holds, settled } = await found({ 1: 8 });
   const backup = await backupOf(cluster);
   await restore(cluster, backup);
-  expect(await settled()).toBe(7);
+  expect(await settled()).toBe(8);
   holds.clear();
   await restore(cluster, backup, { generation: 2 });
-  expect(await settled()).toBe(8);
-  holds.set(ONE, 7);
+  expect(await settled()).toBe(9);
+  holds.set(ONE, 8);
   await restore(cluster, await backupOf(cluster), { generation: 3 });
-  expect(await settled()).toBe(8);
+  expect(await settled()).toBe(9);
 });
 
 test("the file, a variable and a flag give it, within the versions that exist", () => {
@@ -162,7 +155,7 @@ test("the file, a variable and a flag give it, within the versions that exist", 
     given("", { CADASTRE_MAX_CLUSTER_VERSION: "4" }),
     given("", {}, { "max-cluster-version": "4" }),
     given("maxClusterVersion: 0"),
-    given("maxClusterVersion: 9"),
+    given("maxClusterVersion: 10"),
     given("", { CADASTRE_MAX_CLUSTER_VERSION: "0.3.0" }),
   ]).toEqual([
     undefined,
@@ -170,7 +163,7 @@ test("the file, a variable and a flag give it, within the versions that exist", 
     4,
     4,
     "maxClusterVersion: must be at least 1, not 0",
-    "maxClusterVersion: must be at most 8, not 9",
+    "maxClusterVersion: must be at most 9, not 10",
     'maxClusterVersion (CADASTRE_MAX_CLUSTER_VERSION): must be a whole number, not "0.3.0"',
   ]);
 });
