@@ -22,9 +22,11 @@ import type {
 } from "../request/context.ts";
 import { type RequestPath, type Start, STRAY_WRITE } from "../node/request-path.ts";
 import { digestOf, isChosenId, isComparable, routeOf } from "../request/operation.ts";
+import type { OpenState } from "../node/state/states.ts";
 import { callerOf, isDenial, type Sender } from "./caller.ts";
 import {
   ANSWERED_HEADER,
+  UNCOMMITTED_HEADER,
   type HttpAnswer,
   type HttpResponse,
   type HttpResult,
@@ -131,7 +133,7 @@ export function httpResponder<Request extends ServedRequest>(
       forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body, sender.value);
     return await path.run(
       [claim.value],
-      async (contexts, delivery) => {
+      async (contexts, delivery, open) => {
         const context = contexts[0];
         if (scan) Object.assign(context, scanFacts(context, scan, path.isHashed(context.keyspace)));
         const result = await handler(Object.assign(context, { body }), request);
@@ -140,7 +142,7 @@ export function httpResponder<Request extends ServedRequest>(
         const conversion = { method: request.method, delivery, onBytes, warn, warnOnce };
         const response = await resultToResponse(result, conversion);
         onBytes(body.length + Buffer.byteLength(response.body));
-        return response;
+        return open === undefined ? response : failIfNeeded(response, open);
       },
       {
         isPosition: scan !== undefined,
@@ -149,7 +151,6 @@ export function httpResponder<Request extends ServedRequest>(
         // The handler may be mounted behind the middleware.
         caller: raw.cadastre?.caller ?? callerOf(raw, claim.value.operationId ?? "", sender.value),
         isDenial: ({ status }) => isDenial(status),
-        isFailure: ({ status }) => status >= 500,
         arrivedAtMs,
         isSecret: routedSecretCheck(raw),
         serial,
@@ -165,6 +166,14 @@ export function httpResponder<Request extends ServedRequest>(
     );
   };
   return entering(path, serve);
+}
+
+/** Status 429 asks for a retry, so it fails too, unless the handler has changed the state. */
+function failIfNeeded(response: HttpResponse, open: OpenState): HttpResponse {
+  const isFailure = response.status >= 500 || (response.status === 429 && !open.isChanged);
+  if (!isFailure) return response;
+  open.fail();
+  return { ...response, headers: { ...response.headers, [UNCOMMITTED_HEADER]: "1" } };
 }
 
 function entering<Request extends ServedRequest>(

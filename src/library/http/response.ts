@@ -17,6 +17,8 @@ const UNWANTED =
 
 /** Marks a response that is final. Every other response is a routing signal, or foreign. */
 export const ANSWERED_HEADER = "cadastre-answered";
+/** Marks a failure in a keyspace with state, whose operation id stays free. */
+export const UNCOMMITTED_HEADER = "cadastre-uncommitted";
 /** Asks the node to send the body of a handler's Response as it comes. */
 export const STREAM_HEADER = "cadastre-stream";
 /** We frame the bodies, so we set these ourselves. */
@@ -112,7 +114,8 @@ export function toResponse(answer: HttpAnswer, method?: string): HttpResponse {
     validateHeaderValue(given, value as string);
     const name = given.toLowerCase();
     if (name === "content-length" && /^\d{1,15}$/.test(String(value))) stated = String(value);
-    if (!FRAMING_HEADERS.has(name)) headers[name] = value;
+    // A handler may pass on the response of another key, whose mark says nothing of this request.
+    if (!FRAMING_HEADERS.has(name) && name !== UNCOMMITTED_HEADER) headers[name] = value;
   }
   if (method === "HEAD" && !STATUSES_WITHOUT_BODY.has(status)) {
     const length = stated ?? (body === null ? undefined : Buffer.byteLength(body));

@@ -15,6 +15,7 @@ import { localRefusal } from "../client/errors.ts";
 import type { Clock } from "../client/ports.ts";
 import { STILL_RUNNING } from "../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../common/wire/api.ts";
+import type { RequestContext, Some } from "../request/context.ts";
 import { hasSameCredentials, isSameCaller, otherCaller } from "../request/operation.ts";
 import type { KeysRead } from "../replication/mover.ts";
 import type { RunningHandler } from "../request/running-handler.ts";
@@ -50,6 +51,10 @@ export interface Attempt {
   readonly caller: string | undefined;
 }
 
+interface AdmittedAttempt extends Attempt {
+  readonly contexts: Some<Pick<RequestContext, "operationAgeMs">>;
+}
+
 /** One run of a handler. Its epoch and caller are those of the attempt that started it. */
 export class HandlerOperation {
   readonly name: string;
@@ -72,9 +77,11 @@ export class HandlerOperation {
   isDelivered = false;
   /** The result turns the caller's credentials down, so a repeat with others is run. */
   isDenied = false;
+  /** The result is a failure that has left the key's state as it was, so the id stays free. */
+  isUncommitted = false;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
   isConfirmed = false;
-  /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
+  /** Set for a read or an uncommitted write, which is repeated only until then, under `epoch`. */
   keptUntilMs: number | undefined;
   /** When an attempt was last seen to wait for the result. */
   wantedAtMs = 0;
@@ -103,6 +110,8 @@ export interface ProxiedOperation extends Omit<Attempt, "epoch"> {
   isSpent?: boolean;
   /** The service has had a write that it must not get again. */
   isFinal?: boolean;
+  /** The service has failed without a change of its key's state, and may get the write again. */
+  isUncommitted?: boolean;
   /** It repeats such a write, so only a receipt may answer it. Otherwise it gets this. */
   readonly withoutReceipt?: Refusal | undefined;
   endedAtMs: number;
@@ -114,6 +123,8 @@ interface ProxiedTerms {
   readonly mayRepeat: boolean;
   /** The service's responses are stored with its state. */
   readonly hasReceipts?: boolean | undefined;
+  /** The attempt states an age, so its sender may not have heard the earlier one's answer. */
+  readonly isAged?: boolean | undefined;
 }
 
 export interface ReplicaOperation extends Pick<Attempt, "name"> {
@@ -166,14 +177,18 @@ export class Operations {
     return this.#running.has(name) || this.#results.get(name)?.isConfirmed === true;
   }
 
-  /** The run of a handler that an attempt repeats, if there is one. */
-  find({ caller, epoch, name }: Attempt): HandlerOperation | undefined {
+  /**
+   * The run of a handler that an attempt repeats, if there is one. An attempt that states an age
+   * may have been sent beside a slow one, and must not commit after its caller has got a failure.
+   */
+  find({ caller, contexts, epoch, name }: AdmittedAttempt): HandlerOperation | undefined {
     const operation = this.#results.get(name) ?? this.#running.get(name);
     if (!(operation instanceof HandlerOperation)) return undefined;
     const { isConfirmed, isDenied, isSpent, keptUntilMs, outcome } = operation;
     if (outcome === undefined) return operation;
     // A read may simply run again, and so may a write that has denied its caller.
-    const isVoid = isSpent && (keptUntilMs !== undefined || isDenied);
+    const isFree = operation.isUncommitted && !contexts[0].operationAgeMs;
+    const isVoid = isFree || (isSpent && (keptUntilMs !== undefined || isDenied));
     if (!isVoid && (!isDenied || hasSameCredentials(operation.caller, caller))) {
       if (keptUntilMs === undefined && isConfirmed) return operation;
       if (operation.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
@@ -200,8 +215,9 @@ export class Operations {
       const value = await work(operation);
       const nowMs = this.#clock.nowMs();
       const isSlow = nowMs - startMs >= SLOW_READ_MS || forOutcome.length > 1;
-      if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
-      if (keeping === "all" || (keeping === "slow" && isSlow))
+      const kept = keeping === "all" && operation.isUncommitted ? "slow" : keeping;
+      if (kept === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
+      if (kept === "all" || (kept === "slow" && isSlow))
         this.#results.set(operation, ENTRY_BYTES + name.length + estimateBytes(value));
       operation.outcome = ok(value);
     } catch (error) {
@@ -246,10 +262,11 @@ export class Operations {
   #objection(
     earlier: ProxiedOperation,
     caller: string | undefined,
-    { isFromRoutes, mayRepeat }: ProxiedTerms,
+    { isAged, isFromRoutes, mayRepeat }: ProxiedTerms,
   ): Refusal | undefined {
     const agoMs = this.#clock.nowMs() - earlier.endedAtMs;
     if (agoMs >= CALLER_KEPT_MS) return undefined;
+    if (earlier.isUncommitted === true && isAged !== true) return undefined;
     if (!isSameCaller(earlier.caller, caller)) return otherCaller();
     if (isFromRoutes && earlier.isSpent === true && agoMs < SPENT_MS) {
       const message = "the service has had this operation, and a proxy keeps no responses";

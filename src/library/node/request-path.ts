@@ -82,8 +82,6 @@ export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Orig
   readonly needsOwner?: boolean | undefined;
   /** Whether a result turns the caller's credentials down. */
   readonly isDenial?: ((value: Value) => boolean) | undefined;
-  /** Whether a result drops the handler's changes to its key's state. */
-  readonly isFailure?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
   readonly replay?: ((result: unknown) => Value) | undefined;
 }
@@ -315,8 +313,11 @@ export class RequestPath {
       request.handler = started.handler = new RunningHandler(contexts, setting);
       started.bodyDigest = bodyDigest;
       if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
-      const run = (): T | Promise<T> =>
-        this.#withState(contexts, request, (all, open) => handler(all, delivery, open), options);
+      const handle = (all: Some<StateContext>, open?: OpenState): T | Promise<T> => {
+        if (open !== undefined) open.onFailed = () => void (started.isUncommitted = true);
+        return handler(all, delivery, open);
+      };
+      const run = (): T | Promise<T> => this.#withState(contexts, request, handle, options);
       return this.#work(request, run, options, keeping, request.handler);
     };
     return operations.start(request, work, keeping);
@@ -327,13 +328,13 @@ export class RequestPath {
     contexts: Some<RequestContext>,
     request: RunningRequest | undefined,
     handler: (contexts: Some<StateContext>, open?: OpenState) => T | Promise<T>,
-    { isFailure, isPosition }: HandlerOptions<T>,
+    { isPosition }: HandlerOptions<T>,
   ): T | Promise<T> {
     const { states } = this.#parts;
     const all = contexts as Some<StateContext>;
     if (all.length > 1 || isPosition === true || states?.has(all[0].keyspace) !== true)
       return handler(all);
-    return states.run(all[0], request, (open) => handler(all, open), isFailure);
+    return states.run(all[0], request, (open) => handler(all, open));
   }
 
   async #work<T>(

@@ -8,7 +8,7 @@ import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
 import type { Span } from "../../common/base/span.ts";
 import { AGE_HEADER, keyToHeader } from "../request/claim.ts";
 import type { ResponseHead } from "../http-client/response-head.ts";
-import { ANSWERED_HEADER } from "../http/response.ts";
+import { ANSWERED_HEADER, UNCOMMITTED_HEADER } from "../http/response.ts";
 import type { RequestContext } from "../request/context.ts";
 import { digestOf } from "../request/operation.ts";
 
@@ -108,7 +108,9 @@ export function requestHeaders(
 }
 
 export function responseHeaders(response: ResponseHead): string[] {
-  const list = copy(response, [], (name) => name === ANSWERED_HEADER || name === OWNER_HEADER);
+  const isOwn = (name: string): boolean =>
+    name === ANSWERED_HEADER || name === OWNER_HEADER || name === UNCOMMITTED_HEADER;
+  const list = copy(response, [], isOwn);
   const length = response.headers["content-length"];
   const { "transfer-encoding": coding = "" } = response.headers;
   // The client removes only the last coding, which is "chunked".

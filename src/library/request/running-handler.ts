@@ -46,6 +46,11 @@ export interface NestedWrite {
   readonly series: Series;
   /** Call it if the write has certainly not run. The handler's next try then gets the same id. */
   withdraw(): void;
+  /**
+   * Call it if the write has failed and left its id free. If the next try got another id, a later
+   * run of the handler could succeed under both.
+   */
+  reuseId(): void;
 }
 
 /**
@@ -165,6 +170,7 @@ export class RunningHandler {
         this.writeCount--;
         ordinals.withdrawn.push(ordinal);
       },
+      reuseId: () => void ordinals.withdrawn.push(ordinal),
     };
   }
 }

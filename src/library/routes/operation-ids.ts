@@ -25,6 +25,8 @@ export interface Naming {
   readonly isFirstTry: boolean;
   /** Makes the call by calling `start`, and notes how it ends. */
   readonly run: <T>(start: () => Promise<T>) => Promise<T>;
+  /** Set for a nested write. Call it if the owner has answered that the id is still free. */
+  readonly reuseId?: () => void;
 }
 
 export class OperationIds {
@@ -94,7 +96,7 @@ export class OperationIds {
       series.latest = promise;
       return await send(start, earlier).finally(resolve);
     };
-    return { operationId, isFirstTry: operationAgeMs === 0, run };
+    return { operationId, isFirstTry: operationAgeMs === 0, run, reuseId: () => write.reuseId() };
   }
 
   /** Our own repeats must go on counting from the stated age. */

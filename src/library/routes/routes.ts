@@ -56,7 +56,9 @@ import {
 import { OpenStreams } from "../http/streams/open-streams.ts";
 import { countRoutes } from "../observe/open-count.ts";
 import { RouteObserver } from "./route-observer.ts";
-import { OperationIds } from "./operation-ids.ts";
+import { UNCOMMITTED_HEADER } from "../http/response.ts";
+import { hasTag } from "../request/results.ts";
+import { type Naming, OperationIds } from "./operation-ids.ts";
 import { processName } from "../host/process-name.ts";
 import {
   type RoutedFetchOptions,
@@ -352,7 +354,7 @@ export class Routes {
     const run = (): Promise<Routed<Value>> =>
       this.#observer.request(attempt, (observed) => this.#cache.withReplica(key, observed, limits));
     const call = tried === undefined ? run : (): Promise<Routed<Value>> => tried.then(run);
-    const start = naming === undefined ? call : (): Promise<Routed<Value>> => naming.run(call);
+    const start = naming === undefined ? call : () => runNamed(naming, call, route !== "");
     if (parent === undefined && tried === undefined) return start();
     // The call may start later, and the caller may reuse its bytes as soon as we return.
     if (key === given) key = Buffer.from(key);
@@ -362,6 +364,22 @@ export class Routes {
       return start();
     });
   }
+}
+
+async function runNamed<Value>(
+  naming: Naming,
+  call: () => Promise<Routed<Value>>,
+  isHttp: boolean,
+): Promise<Routed<Value>> {
+  const routed = await naming.run(call);
+  if (isHttp && isUncommitted(routed.value as Response | RoutedResponse)) naming.reuseId?.();
+  return routed;
+}
+
+function isUncommitted({ headers }: Response | RoutedResponse): boolean {
+  return hasTag(headers, "Headers")
+    ? (headers as Headers).has(UNCOMMITTED_HEADER)
+    : UNCOMMITTED_HEADER in headers;
 }
 
 /** One attempt of a unary call, with the claim in its metadata. */

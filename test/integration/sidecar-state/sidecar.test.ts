@@ -2,8 +2,9 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
+import { connect } from "../../../src/index.ts";
 import { eventually } from "../../cli/sidecar/support.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
@@ -13,7 +14,7 @@ import { there } from "../../kit/there.ts";
 import { count, type Served, StateService } from "./service.ts";
 
 const MIB = 2 ** 20;
-const { verbs } = await RealCluster.start(1);
+const { endpoints, verbs } = await RealCluster.start(1);
 let keyspaceCount = 0;
 
 afterEach(cleanUp);
@@ -168,6 +169,26 @@ test("a repeat is answered from its receipt, and is not run without one", async 
   expect(await ask("POST", crashing, withId("two"))).toMatch(/no receipt/);
   expect(await ask("POST", count, withId("two"))).toMatch(/^409 .*no receipt/);
   expect([service.heard.length, await ask("GET")]).toEqual([3, "200 1"]);
+});
+
+test("status 503 leaves the id free, and status 500 does not, as it may have had effects", async () => {
+  const { ask, keyspace, service } = await start();
+  const failing = (status: number) => async (served: Served) => {
+    served.response.statusCode = status;
+    return count(served);
+  };
+  expect(await ask("POST", failing(503), withId("one"))).toBe("503 1");
+  expect(await ask("POST", count, withId("one"))).toBe("200 1");
+  expect(await ask("POST", failing(500), withId("two"))).toBe("500 2");
+  expect(await ask("POST", count, withId("two"))).toMatch(/^409 .*no receipt/);
+  const cadastre = connect(endpoints);
+  onTestFinished(() => cadastre.close());
+  const routes = await cadastre.routes(keyspace);
+  const post = () => routes.fetch("ada", { method: "POST", path: "/k/ada", operationId: "three" });
+  service.handle = failing(503);
+  expect((await post()).status).toBe(503);
+  service.handle = count;
+  expect([await (await post()).text(), await (await post()).text()]).toEqual(["2", "2"]);
 });
 
 test("an id stands for its whole body, also if the service answers before that has come", async () => {

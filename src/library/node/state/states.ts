@@ -87,7 +87,6 @@ export class States {
     context: RequestContext,
     writer: Writer | undefined,
     handler: (open: OpenState) => T | Promise<T>,
-    isFailure: ((result: T) => boolean) | undefined,
   ): Promise<T> {
     const open = this.open(context, writer);
     Object.assign(context, { state: open.state } satisfies Partial<StateContext>);
@@ -96,7 +95,7 @@ export class States {
       if (writer === undefined && (await open.open().storedVersion()) === undefined)
         throw new Rejection("TRANSIENT", "this copy has no state for the key; ask the owner");
       const result = await handler(open);
-      if (open.isChanged && isFailure?.(result) !== true) await open.commit(result);
+      if (open.isChanged) await open.commit(result);
       return result;
     } finally {
       open.close();
@@ -109,6 +108,8 @@ export class OpenState implements StateAccess {
   readonly state: HandlerState = new HandlerState(this);
   /** Called when the request is over, whatever its outcome. */
   onClosed: (() => void) | undefined;
+  /** Called by `fail`. */
+  onFailed: (() => void) | undefined;
   readonly #states: States;
   readonly #context: RequestContext;
   readonly #writer: Writer | undefined;
@@ -117,6 +118,7 @@ export class OpenState implements StateAccess {
   #turn = "";
   #nextVersion: string | undefined;
   #hasEnded = false;
+  #hasFailed = false;
 
   constructor(states: States, context: RequestContext, writer: Writer | undefined) {
     this.#states = states;
@@ -129,7 +131,7 @@ export class OpenState implements StateAccess {
   }
 
   get isChanged(): boolean {
-    return this.#draft?.isChanged === true;
+    return !this.#hasFailed && this.#draft?.isChanged === true;
   }
 
   /** The version that a commit gives the key, unless it leaves the key without any state. */
@@ -181,6 +183,12 @@ export class OpenState implements StateAccess {
     } finally {
       if (committing.get(this.#turn) === written) committing.delete(this.#turn);
     }
+  }
+
+  /** For a handler whose result is a failure: nothing is committed, so its id stays free. */
+  fail(): void {
+    this.#hasFailed = true;
+    this.onFailed?.();
   }
 
   /** The turn ends with the request's handler. */

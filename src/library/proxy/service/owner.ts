@@ -119,7 +119,7 @@ export class Owner {
   /** undefined: nobody could repeat the call. */
   #begin(
     call: Call,
-    { key, operationId }: CheckedClaim,
+    { key, operationAgeMs, operationId }: CheckedClaim,
   ): Result<ProxiedOperation | undefined, Refusal> {
     if (operationId === undefined || !call.isOperation) return ok(undefined);
     const { operations, proxyIndex, repeatable } = this.#parts;
@@ -130,6 +130,7 @@ export class Owner {
         isFromRoutes: call.from === "routes",
         mayRepeat: call.isIdempotent || repeatable,
         hasReceipts: this.service.hasState,
+        isAged: Boolean(operationAgeMs),
       },
     );
   }
@@ -142,6 +143,8 @@ export class Owner {
     operation.isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
     const isPutOff = isAnswered && PUT_OFF.has(reply.response.statusCode);
     operation.isFinal = !isIdempotent && !this.#parts.repeatable && !isPutOff;
+    const hasFailed = isPutOff || (isAnswered && reply.response.statusCode >= 500);
+    operation.isUncommitted = this.service.hasState === true && hasFailed && !operation.isFinal;
     this.#parts.operations.endProxied(operation, isWrite && isKept);
   }
 }
