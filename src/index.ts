@@ -33,6 +33,7 @@ export type { Logger } from "./library/observe/log.ts";
 export type { KeySource } from "./library/request/key/reader.ts";
 export type {
   Middleware,
+  MiddlewareOptions,
   ProxyControls,
   ProxyListener,
   ProxyOptions,

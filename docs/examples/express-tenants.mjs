@@ -20,7 +20,7 @@ node.on("lost", () => {
 });
 
 const app = express();
-const sharding = node.middleware({ keyspace: "visits", key: "/tenants/:key" });
+const sharding = node.middleware({ keyspace: "visits", key: "/tenants/:key", memory: "lazy" });
 app.use(sharding); // It comes before any body parser, because it may have to forward the body.
 
 app.post("/tenants/:tenant/visits", (request, response) => {

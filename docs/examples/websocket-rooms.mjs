@@ -27,7 +27,7 @@ const cadastre = connect(process.env.CADASTRE_ENDPOINTS || "127.0.0.1:7400");
 await cadastre.ensureKeyspace("rooms", { partitions: 16, data: "none" });
 const node = await cadastre.join({ id, address, keyspaces: ["rooms"], wait: true });
 
-const sharding = node.middleware({ keyspace: "rooms", key: "/rooms/:key" });
+const sharding = node.middleware({ keyspace: "rooms", key: "/rooms/:key", memory: "keep" });
 const server = http.createServer((request, response) => {
   sharding(request, response, () => response.setHeader("content-type", "text/html").end(PAGE));
 });

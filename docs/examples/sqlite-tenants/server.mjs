@@ -67,7 +67,12 @@ node.on("lost", async ({ span }) => {
 
 const app = express();
 // `addNote` records operation ids, so it may get a POST again.
-const sharding = node.middleware({ keyspace: "notes", key: "/tenants/:key", repeatable: true });
+const sharding = node.middleware({
+  keyspace: "notes",
+  key: "/tenants/:key",
+  memory: "lazy",
+  repeatable: true,
+});
 app.use(sharding, express.text({ type: () => true }));
 
 /** Wraps a route that uses the tenant of its request. */

@@ -14,7 +14,7 @@ import type { GrpcOptions } from "./grpc-handler.ts";
 import type { JoinOptions } from "../node/join-options.ts";
 import type { DeduplicationLimits } from "../node/operations.ts";
 import type { RunOptions } from "../request/context.ts";
-import type { ProxyOptions, ShardingOptions } from "../proxy/options.ts";
+import type { MiddlewareOptions, ProxyOptions, ShardingOptions } from "../proxy/options.ts";
 import type { WorkOptions } from "./work-options.ts";
 
 export const WAIT = { wait: true, onWait: true, signal: true } as const;
@@ -111,7 +111,11 @@ export function runOptionsOf<Value = never>(
 
 export const warnOfShardingOptions: OptionCheck = optionCheck<
   ShardingOptions & Pick<ProxyOptions, "privatePath">
->("a middleware or gateway", SHARDING);
+>("a gateway", SHARDING);
+
+export const warnOfMiddlewareOptions: OptionCheck = optionCheck<
+  MiddlewareOptions & Pick<ProxyOptions, "privatePath">
+>("a middleware", { ...SHARDING, memory: true });
 
 export const warnOfProxyOptions: OptionCheck = optionCheck<ProxyOptions>("node.proxy", {
   ...SHARDING,

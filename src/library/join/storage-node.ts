@@ -28,19 +28,19 @@ import {
   runOptionsOf,
   warnOfGrpcOptions,
   warnOfHttpOptions,
+  warnOfMiddlewareOptions,
   warnOfProxyOptions,
   warnOfRunAllOptions,
   warnOfRunOptions,
-  warnOfShardingOptions,
 } from "./option-names.ts";
 import { shardingPlugin } from "../proxy/listeners.ts";
 import { NodeFronts } from "../proxy/node-fronts.ts";
 import type {
   Middleware,
+  MiddlewareOptions,
   ProxyControls,
   ProxyListener,
   ProxyOptions,
-  ShardingOptions,
 } from "../proxy/options.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions, STATE_STORE_REMEDY } from "../node/join-options.ts";
@@ -255,20 +255,21 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   /**
    * Shards an Express, Connect or plain `http` application. Any instance takes any plain request,
    * and the key's owner runs it, with `request.cadastre` set. Mount it before any body parser.
+   * Throws a TypeError unless `memory` says what the application keeps.
    *
-   * @example app.use(node.middleware({ keyspace: "tenants", key: "/tenants/:key" }));
+   * @example app.use(node.middleware({ keyspace: "shops", key: "/shops/:key", memory: "keep" }));
    */
-  middleware(options: ShardingOptions): Middleware {
-    warnOfShardingOptions(options, this.#parts.host.log);
+  middleware(options: MiddlewareOptions): Middleware {
+    warnOfMiddlewareOptions(options, this.#parts.host.log);
     return this.#fronts.middleware(options);
   }
 
   /**
    * `middleware` as a Fastify plugin, which attaches itself to the server.
    *
-   * @example app.register(node.fastifyPlugin({ keyspace: "tenants", key: "/tenants/:key" }));
+   * @example app.register(node.fastifyPlugin({ keyspace: "shops", key: "/:key", memory: "keep" }));
    */
-  fastifyPlugin(options: ShardingOptions): FastifyPluginCallback & ProxyControls {
+  fastifyPlugin(options: MiddlewareOptions): FastifyPluginCallback & ProxyControls {
     return shardingPlugin(this.middleware(options));
   }
 

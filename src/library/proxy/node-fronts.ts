@@ -9,7 +9,13 @@ import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
 import { KeyRuleReporter } from "./key-reporter.ts";
 import { attachAtPort, middleware, proxyListener } from "./listeners.ts";
-import type { Middleware, ProxyListener, ProxyOptions, ShardingOptions } from "./options.ts";
+import type {
+  Middleware,
+  MiddlewareOptions,
+  ProxyListener,
+  ProxyOptions,
+  ShardingOptions,
+} from "./options.ts";
 import { applicationService } from "./service/application.ts";
 import { Owner, type OwnerParts } from "./service/owner.ts";
 import type { Service } from "./service/service.ts";
@@ -17,7 +23,7 @@ import { upstreamService } from "./service/upstream.ts";
 
 interface Parts
   extends
-    Pick<NodeParts, "host" | "keyspaces" | "options" | "seat">,
+    Pick<NodeParts, "host" | "keyspaces" | "life" | "options" | "seat">,
     Pick<OwnerParts, "operations" | "path"> {
   readonly warn: (error: unknown) => void;
 }
@@ -32,9 +38,12 @@ export class NodeFronts {
     this.#parts = parts;
   }
 
-  middleware(options: ShardingOptions): Middleware {
-    const { host, options: joined, warn } = this.#parts;
-    const front = this.#open(options, applicationService(host.timers, warn));
+  middleware(options: MiddlewareOptions): Middleware {
+    const { host, life, options: joined, warn } = this.#parts;
+    const { caches } = life.ranges;
+    checkMemory(options.memory, life.participants.canDrop);
+    const front = this.#open(options, applicationService(host.timers, caches, warn));
+    if (options.memory === "lazy") caches.declare(options.keyspace);
     const handle = middleware(front, this.#onAttach);
     this.#stopAttaching.push(attachAtPort(handle, joined.address));
     return handle;
@@ -89,4 +98,25 @@ export class NodeFronts {
     this.#reporters.set(keyspace, reporter);
     return reporter;
   }
+}
+
+/** A key may leave, change elsewhere and come back, and we cannot see what is cached (law 55). */
+function checkMemory(memory: unknown, canDrop: boolean): void {
+  if (memory === "keep" || (memory === "lazy" && canDrop)) return;
+  if (memory === "lazy") {
+    throw new TypeError(
+      'memory is "lazy", and the node has no lost listener; first add one that drops the cache, ' +
+        'as in node.on("lost", () => cache.clear())',
+    );
+  }
+  if (memory === "preloaded") {
+    throw new TypeError(
+      'memory "preloaded" needs a restart, which only a sidecar can do; load each range in an ' +
+        'acquired listener, drop it in a lost listener, and give memory: "lazy"',
+    );
+  }
+  throw new TypeError(
+    'the middleware must know what the application keeps in memory; give memory: "keep" if it ' +
+      'caches nothing that changes, or memory: "lazy" if it drops its cache in a lost listener',
+  );
 }

@@ -10,7 +10,7 @@ import type { KeySource } from "../request/key/reader.ts";
 export const WAITING_MAX = 4_096;
 export const REPLAY_BYTES_MAX: number = 1024 * 1024;
 
-/** The options of `node.middleware`, `node.fastifyPlugin` and `cadastre.gateway`. */
+/** The options of `cadastre.gateway`, which a middleware and a proxy have too. */
 export interface ShardingOptions {
   readonly keyspace: string;
   /**
@@ -32,6 +32,16 @@ export interface ShardingOptions {
    * ids or is idempotent. A gateway leaves that to the nodes. Default: false.
    */
   readonly repeatable?: boolean | undefined;
+}
+
+/** The options of `node.middleware` and `node.fastifyPlugin`. */
+export interface MiddlewareOptions extends ShardingOptions {
+  /**
+   * What the application keeps in memory. "keep": nothing that can go stale, so its memory may stay
+   * when keys come back from another instance. "lazy": a cache of the keys that it owns, which a
+   * `lost` listener drops. Add that listener first.
+   */
+  readonly memory: "keep" | "lazy";
 }
 
 /** The options of `node.proxy`. */

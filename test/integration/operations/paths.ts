@@ -170,7 +170,7 @@ async function behindMiddleware(
   return serve(
     application(
       answer,
-      node.middleware({ ...OPTIONS, repeatable }),
+      node.middleware({ ...OPTIONS, memory: "keep", repeatable }),
       express.text({ type: () => true }),
     ),
     entry,

@@ -35,7 +35,7 @@ test("the middleware's context and the proxy's headers name the same operation a
   const [fence, connection] = [postgresFence(newPool()), newPool({ max: 1 })];
   const options = { keyspace: "kv", key: "/counters/:key", repeatable: true };
   const withLibrary = express().use(
-    node.middleware(options),
+    node.middleware({ ...options, memory: "keep" }),
     express.text(),
     async (request, response) => {
       response.json(await fence.transaction(request.cadastre as RequestContext, increment));

@@ -76,6 +76,7 @@ async function startNodes() {
   const sharded = computed.middleware({
     keyspace: "computed",
     key: ({ headers }) => headers["x-user"]?.toString(),
+    memory: "keep",
   });
   const app = createServer((request, response) => sharded(request, response, () => response.end()));
   await listen(computedAt, app);

@@ -21,7 +21,7 @@ if (id !== undefined) {
   const cadastre = connect(endpoint);
   const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, keyspaces: [keyspace] });
   const routes = await cadastre.routes(keyspace);
-  sharded = node.middleware({ keyspace, key: "/t/:key" });
+  sharded = node.middleware({ keyspace, key: "/t/:key", memory: "keep" });
   app.use(sharded).get("/routes/:call", ({ params: { call } }, response, next) => {
     routes[call]("apple", { method: "POST", path: `/t/apple?${call}`, body: "routed" })
       .then(async (answer) => response.send(call === "fetch" ? await answer.text() : answer.body))

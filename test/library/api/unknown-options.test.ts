@@ -47,8 +47,8 @@ const CALLS: Record<string, (parts: Parts) => unknown> = {
   http: ({ node }) => node.http(() => ({}), ODD),
   fastify: ({ node }) => node.fastify(() => ({}), ODD),
   grpc: ({ node }) => node.grpc(() => ({}), ODD),
-  middleware: ({ node }) => node.middleware(SHARDING),
-  fastifyPlugin: ({ node }) => node.fastifyPlugin(SHARDING),
+  middleware: ({ node }) => node.middleware({ ...SHARDING, memory: "keep" }),
+  fastifyPlugin: ({ node }) => node.fastifyPlugin({ ...SHARDING, memory: "keep" }),
   proxy: ({ node }) => node.proxy({ ...SHARDING, upstream: "127.0.0.1:1" }),
   run: ({ node, routes }) => routes.withOwner("k", (to) => node.run(to.claim, () => 1, ODD)),
   runAll: ({ node, routes }) =>

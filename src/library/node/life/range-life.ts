@@ -158,8 +158,13 @@ export class RangeLife implements RangeUsers {
     return entry?.status.sickness !== undefined || entry?.state.handOver?.isFinal === true;
   }
 
-  /** A `releasing` listener may still ask which keys to flush, so this holds until it returns. */
+  /**
+   * A `releasing` listener may still ask which keys to flush, so this holds until it returns. A
+   * `lost` listener may ask which keys to drop, so it does not hold even if they have come back.
+   */
   owns(keyspace: string, position: Bytes): boolean {
+    const { caches, losing } = this.ranges;
+    if (caches.has(keyspace) && losing.covers(keyspace, position)) return false;
     return this.#reports.some(({ keeper }) => {
       const hold = keeper.family.find(keyspace, position);
       if (hold === undefined || this.#parts.stopped.aborted) return false;

@@ -88,6 +88,10 @@ export class Participants {
     return this.#listeners("releasing").length > 0 || this.all.some((one) => "releasing" in one);
   }
 
+  get canDrop(): boolean {
+    return this.#listeners("lost").length > 0;
+  }
+
   get canPrepare(): boolean {
     return this.#incomingListeners().length > 0;
   }

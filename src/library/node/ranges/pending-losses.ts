@@ -5,7 +5,7 @@
 
 import { type Bytes, compareBytes } from "../../../common/base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../../../common/base/collections/ordered-map.ts";
-import { joinSpans, type Span, spansOverlap } from "../../../common/base/span.ts";
+import { joinSpans, type Span, spanContains, spansOverlap } from "../../../common/base/span.ts";
 import type { KeyspaceSpan } from "../../../common/wire/api.ts";
 
 /** A range fails at once if it comes back while an earlier listener has hung for so long. */
@@ -42,6 +42,11 @@ export class PendingLosses {
   /** Whether this very object was ever added. A later lease on its keys is another one. */
   has(range: KeyspaceSpan): boolean {
     return this.#added.has(range);
+  }
+
+  covers(keyspace: string, position: Bytes): boolean {
+    const loss = this.#byKeyspace.get(keyspace)?.floor(position)?.[1];
+    return loss !== undefined && spanContains(loss.span, position);
   }
 
   /** Whether listeners for any of these keys have been pending for too long. */

@@ -14,6 +14,7 @@ import type { LeaseEvent } from "../../fence/leases/lease-steps.ts";
 import type { RangeParticipant } from "../../fence/participant.ts";
 import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import { Caches } from "./caches.ts";
 import type { PollMemory } from "./drain.ts";
 import { FlushPace } from "./flush-pace.ts";
 import { HandOver, type HandOverParts } from "./hand-over.ts";
@@ -34,6 +35,8 @@ import type { Participants } from "./participants.ts";
 
 const RELOAD_AGAIN_MS = 2_000;
 const HUNG_BEFORE = { why: "an earlier acquired or lost listener for its keys has not returned" };
+const NO_LOST_LISTENER =
+  'the application has a cache (memory "lazy") and no lost listener any more; keep the listener';
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
 
@@ -61,6 +64,13 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   isClosing = false;
   readonly loads: LoadTimes = new LoadTimes();
   readonly losing: PendingLosses = new PendingLosses();
+  readonly caches: Caches = new Caches({
+    rangeInUse: (keyspace, position) => {
+      const entry = this.at(keyspace, position);
+      return entry !== undefined && isInUse(entry.state) ? entry.range : undefined;
+    },
+    reload: (range) => this.#reloadLater(range),
+  });
   readonly #parts: RangeTableParts;
   readonly #handOverParts: HandOverParts;
   #stopping: Promise<void> | undefined;
@@ -237,7 +247,11 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const retry = new Retry(DELAYS.patient, this.#parts, stopped);
     do {
       const startMs = clock.nowMs() - this.#parts.takePrepared(range);
-      const error = await participants.call({ name: "acquired", subject: range, entry });
+      const undropped = this.caches.takeSuspicion(range)
+        ? await this.#dropAgain(entry, range)
+        : undefined;
+      const error =
+        undropped ?? (await participants.call({ name: "acquired", subject: range, entry }));
       const isCurrent = this.#isCurrent(entry, range);
       // A worker may have reported a failure of its own by now.
       if (isCurrent && retry.failures > 0) entry.update({ failure: undefined });
@@ -245,9 +259,29 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       const isLoad = isCurrent && !entry.state.handOver && !LeasedRange.isOrphan(range);
       if (isLoad && error === undefined) this.loads.note(range.keyspace, startMs, clock.nowMs());
       if (error === undefined) return this.#prepared(entry, range);
-      this.#setFailure(entry, range, { why: `an acquired listener threw: ${error.message}` });
+      const what = undropped === undefined ? "an acquired listener threw" : "its cache is stale";
+      this.#setFailure(entry, range, { why: `${what}: ${error.message}` });
     } while ((await retry.wait()) && this.#isCurrent(entry, range));
     return "failed";
+  }
+
+  /** The range has come back, and the application's cache may still hold some of its keys. */
+  #dropAgain(entry: RangeEntry, range: LeasedRange): Promise<Error | undefined> {
+    const part = LeasedRange.part(range, range.span);
+    // The listeners may ask `owns`, so the loss must be pending before they run.
+    const dropped = Promise.resolve().then(() => this.#callLost(entry, part));
+    this.losing.add(part, dropped, this.#parts.clock.nowMs());
+    return dropped;
+  }
+
+  async #callLost(entry: RangeEntry, range: LeasedRange): Promise<Error | undefined> {
+    const { participants, warn } = this.#parts;
+    const isUnheard = this.caches.has(range.keyspace) && !participants.canDrop;
+    const thrown = await participants.call({ name: "lost", subject: range, entry });
+    const error = isUnheard ? new Error(NO_LOST_LISTENER) : thrown;
+    if (isUnheard) warn(error);
+    if (error !== undefined) this.caches.suspect(range);
+    return error;
   }
 
   #setFailure(entry: RangeEntry, range: LeasedRange, failure: RangeStatus["failure"]): void {
@@ -294,9 +328,10 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const loadingSinceMs = isLoad ? this.unsettled.get(range.rangeId) : undefined;
     this.unsettled.delete(range.rangeId);
     this.#abortSignals(entry);
+    this.caches.onLoss(range);
     const call = async (): Promise<void> => {
       if ((await preparation) === "skipped") return;
-      await this.#parts.participants.call({ name: "lost", subject: range, entry });
+      await this.#callLost(entry, range);
     };
     this.losing.add(range, call(), loadingSinceMs ?? this.#parts.clock.nowMs());
   }

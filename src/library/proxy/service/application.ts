@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { localRefusal } from "../../client/errors.ts";
 import type { Timers } from "../../client/ports.ts";
+import type { Caches } from "../../node/ranges/caches.ts";
 import type { RunningHandler } from "../../request/running-handler.ts";
 import type { Call } from "../caller/call.ts";
 import { isEventStream } from "../../http/response.ts";
@@ -30,7 +31,11 @@ const HEADER_SETTERS = [
   "writeEarlyHints",
 ] as const;
 
-export function applicationService(timers: Timers, warn: (error: unknown) => void): Service {
+export function applicationService(
+  timers: Timers,
+  caches: Caches,
+  warn: (error: unknown) => void,
+): Service {
   return {
     canTake: ({ body, next }) => next !== undefined && body?.isTouched !== true,
     // `close` comes a moment after the caller's FIN. In between, Express's parsers take the body
@@ -55,7 +60,7 @@ export function applicationService(timers: Timers, warn: (error: unknown) => voi
       };
       const upstream: UpstreamRequest =
         call.socket === undefined
-          ? new AppRequest(call, options)
+          ? new AppRequest(call, options, caches)
           : new HttpUpstreamRequest(call, options).send(
               new AppPool(request.socket, (socket) => void run(socket)),
               APP_ENDPOINT,
@@ -76,8 +81,10 @@ class AppRequest extends UpstreamRequest {
   readonly #socket: Socket;
   readonly #operation: UpstreamOptions["operation"];
   readonly #handler: RunningHandler | undefined;
+  /** Tells the node that the handler can no longer fill the application's cache. */
+  #onHandlerEnd: (() => void) | undefined;
 
-  constructor(call: Call, options: UpstreamOptions) {
+  constructor(call: Call, options: UpstreamOptions, caches: Caches) {
     super(call, options);
     const { reply } = call;
     const { response } = reply;
@@ -95,6 +102,8 @@ class AppRequest extends UpstreamRequest {
     this.#socket = call.request.socket;
     this.#operation = options.operation;
     this.#handler = options.admitted?.handler;
+    const context = options.admitted?.contexts[0];
+    this.#onHandlerEnd = context && caches.watchHandler(context.keyspace, context.position);
     if (this.#operation) this.#operation.handler = "running";
     this.isReached = true;
     this.accept();
@@ -102,7 +111,7 @@ class AppRequest extends UpstreamRequest {
 
   /** A handler that has thrown is an ordinary status 500 to the caller, and is not run again. */
   onThrown(): void {
-    this.#leaveHandler();
+    this.#endHandler();
     if (this.isCommitted || !this.mayWrite()) return this.cut("the handler failed");
     const refusal = localRefusal("INTERNAL", "the handler failed; see the node's log");
     this.abort();
@@ -146,6 +155,12 @@ class AppRequest extends UpstreamRequest {
     }
   }
 
+  #endHandler(): void {
+    this.#leaveHandler();
+    this.#onHandlerEnd?.();
+    this.#onHandlerEnd = undefined;
+  }
+
   #leaveHandler(): void {
     this.#handler?.end();
     if (this.#operation) this.#operation.handler = "ended";
@@ -154,7 +169,7 @@ class AppRequest extends UpstreamRequest {
   #write(name: (typeof WRITERS)[number], method: Method, args: unknown[]): unknown {
     const { response } = this.call.reply;
     const wasInWriter = this.#isInWriter;
-    if (name === "end") this.#leaveHandler();
+    if (name === "end") this.#endHandler();
     if (!wasInWriter) this.mayWrite();
     if (this.#isTakenAway) {
       const done = args.at(-1);

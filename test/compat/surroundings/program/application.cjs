@@ -95,7 +95,7 @@ function jobsOf(memory, disk, ownPort) {
 
 /** Requests and WebSockets for a room get their own bytes back, behind the name of its owner. */
 function roomServer(node, jobs) {
-  const sharded = node.middleware({ keyspace: "rooms", key: "/rooms/:key" });
+  const sharded = node.middleware({ keyspace: "rooms", key: "/rooms/:key", memory: "keep" });
   const answer = async (request, response) => {
     const body = await text(request);
     if (request.cadastre === undefined) response.end(await jobs[request.url]?.(body));

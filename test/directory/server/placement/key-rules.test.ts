@@ -152,9 +152,9 @@ test("functions, nodes without rules and other keyspaces are not compared", asyn
   await nodes.run(sidecar("d", NEW, { keyspaces: ["other"] }));
   connect().gateway({ keyspace: "kv", key: () => "k" });
   const e = await nodes.run(join("e"));
-  e.middleware({ keyspace: "kv", key: NEW });
+  e.middleware({ keyspace: "kv", memory: "keep", key: NEW });
   expect(await causes()).toHaveLength(1);
-  e.middleware({ keyspace: "kv", key: () => "k" });
+  e.middleware({ keyspace: "kv", memory: "keep", key: () => "k" });
   expect(await causes()).toEqual([]);
   await expect(join("f", { key: OLD, keyspaces: "all" })).rejects.toThrow("exactly one");
 });
@@ -170,11 +170,11 @@ test("a node's middlewares count together, and only while it has a session", asy
   const { causes, join, nodes, start } = await fleet();
   await start("a", [OLD, NEW]);
   const b = await nodes.run(join("b"));
-  b.middleware({ keyspace: "kv", key: OLD });
+  b.middleware({ keyspace: "kv", memory: "keep", key: OLD });
   expect(await causes()).toHaveLength(1);
-  b.middleware({ keyspace: "kv", key: "/Tenant/:key/" });
+  b.middleware({ keyspace: "kv", memory: "keep", key: "/Tenant/:key/" });
   expect(await causes()).toEqual([]);
-  b.middleware({ keyspace: "kv", key: { query: "t" } });
+  b.middleware({ keyspace: "kv", memory: "keep", key: { query: "t" } });
   expect(await causes()).toHaveLength(1);
   await nodes.run(b.leave());
   expect(await causes()).toEqual([]);

@@ -3,7 +3,7 @@ import type { Server } from "node:http";
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
 import type { StorageNode } from "../../../../src/index.ts";
-import { listen, OPTIONS, realWorld, send, webSocket } from "../proxy/fleet.ts";
+import { listen, APP_OPTIONS, realWorld, send, webSocket } from "../proxy/fleet.ts";
 import {
   expressWithPlugins,
   fastifyWithPlugins,
@@ -17,8 +17,10 @@ import {
 
 type Build = (server: Server, place: Place, node?: StorageNode) => unknown;
 const SHARDED: Record<string, Build> = {
-  Express: (server, place, node) => expressWithPlugins(server, place, node?.middleware(OPTIONS)),
-  Fastify: (server, place, node) => fastifyWithPlugins(server, place, node?.fastifyPlugin(OPTIONS)),
+  Express: (server, place, node) =>
+    expressWithPlugins(server, place, node?.middleware(APP_OPTIONS)),
+  Fastify: (server, place, node) =>
+    fastifyWithPlugins(server, place, node?.fastifyPlugin(APP_OPTIONS)),
 };
 
 /** The application without Cadastre, on the owner, and on a node that forwards. */

@@ -89,7 +89,7 @@ class Mesh extends World {
 
   async #addNode(id: string): Promise<void> {
     const node = await this.#connect(id).join({ id, address: `${id}:80`, keyspaces: ["kv"] });
-    const front = node.middleware(OPTIONS);
+    const front = node.middleware({ ...OPTIONS, memory: "keep" });
     const server = createServer((incoming, response) =>
       front(incoming, response, () => {
         expect(incoming.method).toBe("GET");

@@ -24,6 +24,7 @@ type Port = { address: string };
 type Sending = http.RequestOptions & { body?: unknown };
 
 export const OPTIONS = { keyspace: "kv", key: "/t/:key" };
+export const APP_OPTIONS = { ...OPTIONS, memory: "keep" } as const;
 export const FACES = ["proxy", "middleware"] as const;
 /** Node a owns everything at first, so a request to b is forwarded. */
 export const PATHS = FACES.flatMap(
@@ -86,7 +87,7 @@ export async function fleet(
     const front: Middleware =
       face === "proxy"
         ? node.proxy({ upstream: service.address, ...sharding })
-        : node[face](sharding);
+        : node[face]({ ...sharding, memory: "keep" });
     front.attach(port.server);
     port.server.on("request", (request, response) =>
       front(request, response, () => app(request, response)),

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import type { StorageNode } from "../../../../src/index.ts";
 import { latch } from "../../../kit/virtual/time.ts";
 import { World } from "../../../kit/virtual/world.ts";
-import { fleet, listen, OPTIONS, realWorld, send } from "./fleet.ts";
+import { fleet, listen, APP_OPTIONS, OPTIONS, realWorld, send } from "./fleet.ts";
 
 const POST = { method: "POST", headers: { "content-type": "application/json" }, body: '{"n":1}' };
 type Answer = (request: { body: unknown; cadastre: { key: string } }) => Promise<unknown>;
@@ -15,7 +15,7 @@ const FRAMEWORKS: Record<
   (node: StorageNode, server: http.Server, answer: Answer) => unknown
 > = {
   Express: (node, server, answer) => {
-    const app = express().use("/t", node.middleware(OPTIONS)).use(express.json());
+    const app = express().use("/t", node.middleware(APP_OPTIONS)).use(express.json());
     server.on(
       "request",
       app.all("/t/:id", async (request, response) => response.json(await answer(request))),
@@ -23,7 +23,7 @@ const FRAMEWORKS: Record<
   },
   Fastify: async (node, server, answer) => {
     const app = fastify({ serverFactory: (handler) => server.on("request", handler) });
-    await app.register(node.fastifyPlugin(OPTIONS)).all("/t/:id", answer).ready();
+    await app.register(node.fastifyPlugin(APP_OPTIONS)).all("/t/:id", answer).ready();
   },
 };
 
@@ -70,7 +70,7 @@ test.each<[string, (reply: FastifyReply, work: Promise<unknown>) => Promise<unkn
   const app = fastify({ serverFactory: (listener) => port.server.on("request", listener) });
   let runs = 0;
   await app
-    .register(node.fastifyPlugin({ ...OPTIONS, repeatable: true }))
+    .register(node.fastifyPlugin({ ...APP_OPTIONS, repeatable: true }))
     .post("/t/:id", (_request, reply) => (++runs > 1 ? "again" : handler(reply, work.opened)))
     .ready();
   await world.grant(node);
@@ -111,7 +111,7 @@ test("a body parser in front is reported, also at the owner", async () => {
   const warnings: string[] = [];
   node.on("warning", ({ message }) => warnings.push(message));
   const port = await listen(
-    http.createServer(express().use(express.json(), node.middleware(OPTIONS))),
+    http.createServer(express().use(express.json(), node.middleware(APP_OPTIONS))),
   );
   expect((await send(port, undefined, POST)).status).toBe(500);
   expect(warnings).toEqual([expect.stringContaining("before any body parser")]);
@@ -127,7 +127,7 @@ test.each(["a", "b"] as const)(
 
 test("in a test cluster, attached servers reach each other without ports", async () => {
   const { world, node } = await World.withNode();
-  const sharded = node.middleware(OPTIONS);
+  const sharded = node.middleware(APP_OPTIONS);
   sharded.attach(
     http.createServer(
       express().use(sharded, (request, response) => response.send(request.cadastre.key)),

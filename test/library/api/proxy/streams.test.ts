@@ -15,7 +15,7 @@ import {
   type Handler,
   listen,
   open,
-  OPTIONS,
+  APP_OPTIONS,
   PATHS,
   realWorld,
   webSocket,
@@ -180,7 +180,7 @@ test("a WebSocket at the node's port is routed, although nobody has attached its
   const start = async (id: string) => {
     const port = await listen();
     const node = await world.join(id, { address: port.address });
-    const sharded = node.middleware(OPTIONS);
+    const sharded = node.middleware(APP_OPTIONS);
     port.server.on("request", (request, response) => sharded(request, response, () => {}));
     const rooms = new WebSocketServer({ server: port.server });
     rooms.on("connection", (socket) => socket.on("message", () => socket.send(id)));

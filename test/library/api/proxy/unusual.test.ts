@@ -9,7 +9,7 @@ import {
   ReplayBody,
 } from "../../../../src/library/proxy/caller/replay-body.ts";
 import { World } from "../../../kit/virtual/world.ts";
-import { FACES, fleet, OPTIONS, send, webSocket } from "./fleet.ts";
+import { FACES, fleet, APP_OPTIONS, send, webSocket } from "./fleet.ts";
 
 describe.each(FACES)("%s", (face) => {
   test("a service that rejects an upload and closes its connection is heard", async () => {
@@ -121,7 +121,7 @@ test("a small body is sent at once while others fill the replay buffers", async 
 
 test("Fastify's `close` ends the streams that it forwards", async () => {
   const { b } = await fleet("middleware");
-  const app = fastify().register(b.node.fastifyPlugin(OPTIONS));
+  const app = fastify().register(b.node.fastifyPlugin(APP_OPTIONS));
   const rooms = new WebSocketServer({ server: app.server });
   const { host } = new URL(await app.listen({ host: "127.0.0.1", port: 0 }));
   const room = await webSocket({ address: host });
@@ -132,7 +132,7 @@ test("Fastify's `close` ends the streams that it forwards", async () => {
 
 test.each(["/t/apple", "/lobby"])("a handshake for %s can be injected", async (url) => {
   const { node } = await World.withNode();
-  const app = fastify().register(node.fastifyPlugin(OPTIONS));
+  const app = fastify().register(node.fastifyPlugin(APP_OPTIONS));
   await app.ready();
   const [upgraded, socket] = [once(app.server, "upgrade"), new PassThrough()];
   // This is all that `injectWS` of @fastify/websocket gives a request.

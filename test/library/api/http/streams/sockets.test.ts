@@ -3,7 +3,7 @@ import { connect, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, test, vi } from "vitest";
 import { claimToHeaders } from "../../../../../src/library/request/claim.ts";
-import { FACES, fleet, listen, OPTIONS, realWorld } from "../../proxy/fleet.ts";
+import { FACES, fleet, listen, APP_OPTIONS, realWorld } from "../../proxy/fleet.ts";
 import { EVENTS, reading, sources, STREAM } from "./source.ts";
 
 const PATH = { path: "/t/apple" };
@@ -14,7 +14,7 @@ async function serving(isBehindMiddleware = false) {
   const node = await world.join("a", { address: port.address });
   const { all, handler } = sources();
   const listener = node.on("warning", () => {}).http(handler);
-  const front = isBehindMiddleware ? node.middleware(OPTIONS) : undefined;
+  const front = isBehindMiddleware ? node.middleware(APP_OPTIONS) : undefined;
   port.server.on("request", (request, response) =>
     front
       ? front(request, response, () => listener(request, response))

@@ -143,7 +143,7 @@ function middleware(ledger: Ledger): Way {
     caller: (cadastre) => viaRoutesOrGateway(ledger, cadastre),
     async join(cadastre, id) {
       const node = await join(cadastre, id);
-      const sharded = node.middleware(SHARDING);
+      const sharded = node.middleware({ ...SHARDING, memory: "keep" });
       const { memberOf, server } = serverOf(ledger, id, (request, response) =>
         sharded(request, response, async () => {
           await ledger.append(there(request.cadastre).key, await text(request));
