@@ -55,11 +55,7 @@ export const PLAIN_CALLER: Credential = {
 export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number): Presented {
   if (!(socket instanceof TLSSocket)) return { cause: "plaintext", message: TLS_REQUIRED };
   const chain = chainOn(socket);
-  const [certificate] = chain;
-  if (certificate === undefined) {
-    return { cause: "noCredential", message: "no credential; give a certificate or a token" };
-  }
-  if (!socket.authorized) {
+  if (chain.length > 0 && !socket.authorized) {
     const code = String(socket.authorizationError);
     if (code === "CERT_HAS_EXPIRED") {
       return {
@@ -81,6 +77,19 @@ export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number
       `the certificate is not trusted (${code}); use one from this cluster's CA, followed by ` +
       "any intermediates, or add its CA to the CA file of the process that rejects it";
     return { cause: "untrusted", message };
+  }
+  return credentialIn(chain, material, nowMs);
+}
+
+/** For a certificate and its issuers that a handshake has verified. */
+export function credentialIn(
+  chain: readonly X509Certificate[],
+  material: TlsMaterial,
+  nowMs: number,
+): Presented {
+  const [certificate] = chain;
+  if (certificate === undefined) {
+    return { cause: "noCredential", message: "no credential; give a certificate or a token" };
   }
   const identity = identityInNames(certificate.subjectAltName);
   if (identity.ok && identity.value !== undefined) {

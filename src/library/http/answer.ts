@@ -5,8 +5,9 @@
 
 import { type IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { finished, type Readable } from "node:stream";
-import { ok, type Result } from "../../common/base/result.ts";
+import { failed, ok, type Result } from "../../common/base/result.ts";
 import { refusalToHttp } from "../client/http-signals.ts";
+import { NO_PROOF } from "../client/routing/attempts/attempt.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { Refusal } from "../../common/wire/api.ts";
@@ -37,10 +38,13 @@ import {
 } from "./response.ts";
 import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
 import type { Senders } from "./senders.ts";
+import type { StrangerCheck, StrangerOptions } from "./strangers.ts";
 import { routedSecretCheck } from "./key-origin.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
+/** Repeats the cause of a stranger's denial, for a response whose body cannot be read. */
+export const CAUSE_HEADER = "cadastre-cause";
 const TIMEOUT_MS_MAX = 2 ** 30;
 const BODY_BYTES_MAX = 1024 * 1024;
 const BODY_READ = "the request body was already read; mount the node before any body parser";
@@ -61,7 +65,7 @@ export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer, Context
 export type NodeHandler<Request> = HttpHandler<Request, HttpResult, HttpContext & StateContext>;
 
 /** The options of `node.http` and `node.fastify`. */
-export interface HttpOptions extends Pick<RunOptions, "serial" | "repeatable"> {
+export interface HttpOptions extends Pick<RunOptions, "serial" | "repeatable">, StrangerOptions {
   /** A larger request body gets status 413. Default: 1 MiB. */
   readonly maxBodyBytes?: number | undefined;
 }
@@ -88,6 +92,7 @@ export interface HttpNode {
   readonly path: RequestPath;
   readonly forward: HttpForwarder;
   readonly senders: Senders;
+  readonly refuseStranger: StrangerCheck;
   readonly measures?: OwnMeasures | undefined;
   readonly warn: (error: Error) => void;
 }
@@ -103,7 +108,7 @@ export function isBoundToBody({ headers, method }: HttpRequest, id: string | und
 
 /** The returned function never rejects. */
 export function httpResponder<Request extends ServedRequest>(
-  { forward, measures, path, senders, warn }: HttpNode,
+  { forward, measures, path, refuseStranger, senders, warn }: HttpNode,
   handler: NodeHandler<Request>,
   { maxBodyBytes = BODY_BYTES_MAX, repeatable, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
@@ -122,13 +127,16 @@ export function httpResponder<Request extends ServedRequest>(
     if (!asked.ok) return asked;
     const scan = asked.value;
     if (stream.readableDidRead) throw new Error(BODY_READ);
+    const raw = rawOf(request);
+    const sender = await senders.of(raw, claim.value);
+    if (!sender.ok) return sender;
+    // A middleware that has admitted the request is a front port, which is public.
+    const denial = raw.cadastre ? undefined : refuseStranger(claim.value, sender.value);
+    if (denial !== undefined) return failed(denial);
     const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
-    const raw = rawOf(request);
     const wantsStream = asksForStream(request);
-    const sender = await senders.of(raw, claim.value);
-    if (!sender.ok) return sender;
     const passOn: Forward<HttpResponse> = (to) =>
       forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body, sender.value);
     return await path.run(
@@ -211,7 +219,9 @@ function refusalToResponse(refusal: Refusal): HttpResponse {
   // A handler that threw is an ordinary status 500 to the caller.
   const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
   const final = hasThrown && { [ANSWERED_HEADER]: "1" };
-  return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
+  const cause = metadata["cause"] === NO_PROOF && { [CAUSE_HEADER]: NO_PROOF };
+  const headers = { ...response.headers, ...final, ...cause, "cadastre-reason": reason };
+  return { ...response, headers };
 }
 
 function rawOf(request: ServedRequest): IncomingMessage {

@@ -1,5 +1,5 @@
 /**
- * The caller of an HTTP request, as a digest of its credentials (decision 0067). The owner computes
+ * The caller of a request, as a digest of its credentials (decision 0067). The owner computes
  * it from the credentials themselves, so a caller cannot simply name somebody else.
  */
 
@@ -7,12 +7,21 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
-import { digestOf, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../request/operation.ts";
+import { programCaller } from "../request/id-origin.ts";
+import { digestOf, NO_CREDENTIALS, OUTSIDE } from "../request/operation.ts";
 
 /** Who is behind a request: a program of the cluster, or a caller with this client certificate. */
 export type Sender =
-  | { readonly isLibrary: true }
-  | { readonly isLibrary?: undefined; readonly certificate: string };
+  | { readonly isLibrary: true; readonly idOrigin?: string | undefined }
+  | {
+      readonly isLibrary?: undefined;
+      readonly certificate: string;
+      /** Neither the caller nor a proxy has proved that it belongs to the cluster. */
+      readonly isStranger?: true;
+    };
+
+/** HTTP headers or gRPC metadata, with names and values in turn. */
+type RawHeaders = Pick<IncomingMessage, "rawHeaders">;
 
 /** Tells the owner that a proxy's caller has chosen the operation id. */
 export const CHOSEN_HEADER = "cadastre-chosen";
@@ -29,9 +38,9 @@ export function certificateOf({ socket }: IncomingMessage): string {
   return fingerprint;
 }
 
-export function callerOf(request: IncomingMessage, id: string, sender: Sender): string {
+export function callerOf(request: RawHeaders, id: string, sender: Sender): string {
   return sender.isLibrary
-    ? LIBRARY + credentialsOf(request, id, "")
+    ? programCaller({ operationId: id, idOrigin: sender.idOrigin }, credentialsOf(request, id, ""))
     : OUTSIDE + credentialsOf(request, id, sender.certificate);
 }
 
@@ -40,12 +49,12 @@ export function isFromProxy(sent: IncomingMessage["headers"]): boolean {
   return "cadastre-hops" in sent && "x-forwarded-for" in sent;
 }
 
-export function hasCredentials({ rawHeaders }: IncomingMessage): boolean {
+export function hasCredentials({ rawHeaders }: RawHeaders): boolean {
   return rawHeaders?.some((name, at) => at % 2 === 0 && CREDENTIAL.test(name));
 }
 
 /** It reads the raw headers, because an application's middleware may have changed the others. */
-function credentialsOf({ rawHeaders }: IncomingMessage, id: string, certificate: string): string {
+function credentialsOf({ rawHeaders }: RawHeaders, id: string, certificate: string): string {
   const lines = certificate === "" ? [] : [certificate];
   for (let at = 0; at < (rawHeaders?.length ?? 0); at += 2) {
     const name = rawHeaders[at] as string;

@@ -14,8 +14,13 @@ import type { AttemptControl, Destination } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import type { Reason } from "../../common/wire/errors.ts";
 import { PROOF_HEADER } from "../request/caller-proof.ts";
-import { CHAIN_HEADER, type CheckedClaim, claimToHeaders } from "../request/claim.ts";
-import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
+import {
+  CHAIN_HEADER,
+  type CheckedClaim,
+  claimToHeaders,
+  ID_ORIGIN_HEADER,
+} from "../request/claim.ts";
+import { CAUSE_HEADER, isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { endpointOf } from "../http-client/endpoint.ts";
 import { HttpExchange } from "../http-client/exchange.ts";
 import type { NodeAgent } from "../http-client/node-agent.ts";
@@ -110,7 +115,7 @@ function headersOf(
   for (const name in own) list.push(name, own[name] ?? "");
   for (const name of Object.keys(given)) {
     // A handler may copy its request's headers into a call that it does not await.
-    const isCopied = name === CHAIN_HEADER || name === STREAM_HEADER;
+    const isCopied = name === CHAIN_HEADER || name === STREAM_HEADER || name === ID_ORIGIN_HEADER;
     if (!isCopied && !Object.hasOwn(own, name)) list.push(name, given[name] ?? "");
   }
   return list;
@@ -264,7 +269,8 @@ export function failureOf(
   // The reason is repeated in a header, for HEAD and for a body that middleware has compressed.
   const reason = headers["cadastre-reason"];
   const isReadable = method !== "HEAD" && headers["content-encoding"] === undefined;
-  const text = isReadable ? body.toString() : JSON.stringify({ error: { reason } });
+  const error = { reason, metadata: { cause: headers[CAUSE_HEADER] } };
+  const text = isReadable ? body.toString() : JSON.stringify({ error });
   const signal = httpToSignal({ address, mutates: true, body: text });
   if (signal.isAnswered) return failed(signal);
   if (status === 401 || status === 403) {

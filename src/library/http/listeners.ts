@@ -19,12 +19,12 @@ type ConstraintStrategy = Parameters<FastifyInstance["addConstraintStrategy"]>[0
 type Storage = ReturnType<ConstraintStrategy["storage"]>;
 
 export function httpNodeOf(
-  parts: Pick<HttpNode, "measures" | "path" | "warn"> & { readonly host: Host },
+  parts: Pick<HttpNode, "measures" | "path" | "refuseStranger" | "warn"> & { readonly host: Host },
 ): HttpNode {
-  const { host, measures, path, warn } = parts;
+  const { host, measures, path, refuseStranger, warn } = parts;
   const senders = new Senders(host);
   const forward = httpForwarder(host.agent, senders, host.timers);
-  return { path, forward, senders, measures, warn };
+  return { path, forward, senders, refuseStranger, measures, warn };
 }
 
 export function httpListener(

@@ -3,6 +3,7 @@
  * so the service's own messages need no fields for Cadastre.
  */
 
+import type { PeerCertificate } from "node:tls";
 import type {
   ClientUnaryCall,
   handleUnaryCall,
@@ -10,16 +11,19 @@ import type {
   ServerUnaryCall,
 } from "@grpc/grpc-js";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
-import type { Result } from "../../common/base/result.ts";
+import { failed, type Result } from "../../common/base/result.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { patienceOf } from "../fence/grpc/unary.ts";
 import { refusalToStatus } from "../../common/wire/status-details.ts";
-import { type CallerProofs, OWN_REQUEST, PROOF_HEADER } from "../request/caller-proof.ts";
+import { callerOf, hasCredentials } from "../http/caller.ts";
+import type { HttpNode } from "../http/answer.ts";
+import { FORWARDED_CALL } from "../http/senders.ts";
+import type { StrangerOptions } from "../http/strangers.ts";
+import { OWN_REQUEST, PROOF_HEADER } from "../request/caller-proof.ts";
 import { headersToClaim } from "../request/claim.ts";
-import { digestOf, isChosenId, LIBRARY, NO_CREDENTIALS, OUTSIDE } from "../request/operation.ts";
+import { digestOf, isChosenId } from "../request/operation.ts";
 import { callTarget, type GrpcTarget } from "../routes/routes.ts";
 import type { Forward, RunOptions, StateContext } from "../request/context.ts";
-import type { RequestPath } from "../node/request-path.ts";
 
 export type GrpcHandler<Request, Answer> = (
   context: StateContext,
@@ -27,10 +31,8 @@ export type GrpcHandler<Request, Answer> = (
 ) => Answer | Promise<Answer>;
 
 /** The options of `node.grpc`. */
-export interface GrpcOptions<Request, Answer> extends Pick<
-  RunOptions,
-  "readOnly" | "serial" | "repeatable"
-> {
+export interface GrpcOptions<Request, Answer>
+  extends Pick<RunOptions, "readOnly" | "serial" | "repeatable">, StrangerOptions {
   /** Calls the same method at the new owner after a move, as for `routes.grpc`. */
   readonly forward?:
     | ((to: GrpcTarget, request: Request, done: requestCallback<Answer>) => ClientUnaryCall)
@@ -38,8 +40,7 @@ export interface GrpcOptions<Request, Answer> extends Pick<
 }
 
 export function grpcHandler<Request, Answer>(
-  path: RequestPath,
-  proofs: CallerProofs,
+  { path, refuseStranger, senders }: Pick<HttpNode, "path" | "refuseStranger" | "senders">,
   handler: GrpcHandler<Request, Answer>,
   { forward: start, readOnly, repeatable, serial }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
@@ -48,20 +49,28 @@ export function grpcHandler<Request, Answer>(
     const served = path.enter({ headers }, patienceOf(call), async (arrivedAtMs) => {
       const claim = headersToClaim(headers);
       if (!claim.ok) return claim;
-      const sender = await proofs.check(claim.value, headers[PROOF_HEADER], [OWN_REQUEST]);
+      const peer = (): PeerCertificate | undefined => call.getAuthContext().sslPeerCertificate;
+      const sender = await senders.ofCall(claim.value, headers[PROOF_HEADER], peer);
       if (!sender.ok) return sender;
-      const proof = sender.value && String(headers[PROOF_HEADER]);
-      const forward: Forward<Answer> | undefined =
-        start &&
-        ((to) =>
-          callTarget(
-            { ...to, proof, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
-            (target, done) => start(target, call.request, done),
-          ));
+      const denial = refuseStranger(claim.value, sender.value);
+      if (denial !== undefined) return failed(denial);
+      const sent = { rawHeaders: Object.entries(headers).flat().map(String) };
+      // The next owner would not see the credentials, so such a caller is sent there instead.
+      const mayForward = start !== undefined && !hasCredentials(sent);
+      const proven = sender.value.isLibrary ? OWN_REQUEST : FORWARDED_CALL;
+      const forward: Forward<Answer> | undefined = mayForward
+        ? (to) => {
+            const proof = senders.proofs.make(to.claim, proven);
+            const timeoutMs = patienceOf(call).timeoutMs ?? to.timeoutMs;
+            return callTarget({ ...to, proof, timeoutMs }, (target, done) =>
+              start(target, call.request, done),
+            );
+          }
+        : undefined;
       const isBound = readOnly !== true && isChosenId(claim.value.operationId);
       const options = {
         scope: call.getPath(),
-        caller: (proof === undefined ? OUTSIDE : LIBRARY) + NO_CREDENTIALS,
+        caller: callerOf(sent, claim.value.operationId ?? "", sender.value),
         readOnly,
         serial,
         repeatable,

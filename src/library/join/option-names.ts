@@ -81,6 +81,7 @@ export const warnOfHttpOptions: OptionCheck = optionCheck<HttpOptions>("a node's
   serial: true,
   repeatable: true,
   maxBodyBytes: true,
+  allowStrangers: true,
 });
 
 export const warnOfGrpcOptions: OptionCheck = optionCheck<GrpcOptions<never, never>>("node.grpc", {
@@ -88,6 +89,7 @@ export const warnOfGrpcOptions: OptionCheck = optionCheck<GrpcOptions<never, nev
   serial: true,
   repeatable: true,
   forward: true,
+  allowStrangers: true,
 });
 
 export const warnOfRunOptions: OptionCheck = optionCheck<RunOptions & Patience>("node.run", {

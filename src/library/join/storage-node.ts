@@ -22,7 +22,8 @@ import { checkClaim, checkClaims, type Claim, keyToHeader } from "../request/cla
 import { checkLimits, toError } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
 import type { NodeHandler, HttpNode, HttpOptions } from "../http/answer.ts";
-import { CallerProofs } from "../request/caller-proof.ts";
+import { strangerCheck, type StrangerOptions } from "../http/strangers.ts";
+import { idOriginOf, runCaller } from "../request/id-origin.ts";
 import { fastifyPlugin, httpListener, httpNodeOf } from "../http/listeners.ts";
 import {
   runOptionsOf,
@@ -239,7 +240,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   /** A listener for `http.createServer` that serves the requests of `routes.fetch`. */
   http(handler: NodeHandler<IncomingMessage>, options: HttpOptions = {}): RequestListener {
     warnOfHttpOptions(options, this.#parts.host.log);
-    const listener = httpListener(this.#httpNode(), handler, options);
+    const listener = httpListener(this.#httpNode(options), handler, options);
     this.#parts.host.onHttpListener(this.address, listener);
     return listener;
   }
@@ -247,7 +248,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
   /** The same as a Fastify plugin. It serves every path under the prefix it is registered with. */
   fastify(handler: NodeHandler<FastifyRequest>, options: HttpOptions = {}): FastifyPluginCallback {
     warnOfHttpOptions(options, this.#parts.host.log);
-    return fastifyPlugin(this.#httpNode(), handler, options, (listener) =>
+    return fastifyPlugin(this.#httpNode(options), handler, options, (listener) =>
       this.#parts.host.onHttpListener(this.address, listener),
     );
   }
@@ -290,7 +291,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     options: GrpcOptions<Request, Answer> = {},
   ): handleUnaryCall<Request, Answer> {
     warnOfGrpcOptions(options, this.#parts.host.log);
-    return grpcHandler(this.#path, new CallerProofs(this.#parts.host), handler, options);
+    return grpcHandler(this.#httpNode(options), handler, options);
   }
 
   /**
@@ -309,7 +310,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
       this.#path.enter({ claim: given }, known, (arrivedAtMs) => {
         const claim = checkClaim(given);
         if (!claim.ok) return Promise.resolve(claim);
-        const terms = { arrivedAtMs, parent, ...known };
+        const terms = { arrivedAtMs, parent, caller: runCaller(claim.value), ...known };
         return this.#path.run([claim.value], (all) => handler(all[0]), terms);
       }),
     );
@@ -331,7 +332,8 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
       this.#path.enter({ claim: nested[0] }, options, async (arrivedAtMs) => {
         const claims = checkClaims(nested);
         if (!claims.ok) return claims;
-        const terms = { arrivedAtMs, parent, needsOwner: true, ...options };
+        const caller = runCaller(claims.value[0]);
+        const terms = { arrivedAtMs, parent, caller, needsOwner: true, ...options };
         return this.#path.run(claims.value, (all) => handler(all), terms);
       }),
     );
@@ -410,8 +412,10 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     void life.participants.call({ name: "stopped", subject: this.#failure });
   }
 
-  #httpNode(): HttpNode {
-    return httpNodeOf({ ...this.#parts, path: this.#path, warn: (error) => this.#warn(error) });
+  #httpNode(options: StrangerOptions): HttpNode {
+    const refuseStranger = strangerCheck(this.#parts.host, this.id, options);
+    const warn = (error: Error): void => this.#warn(error);
+    return httpNodeOf({ ...this.#parts, path: this.#path, refuseStranger, warn });
   }
 
   #warn(thrown: unknown): void {
@@ -454,9 +458,11 @@ function asNestedRun<T>(
   const isWrite = readOnly !== true && first.operationId === undefined;
   const write = isWrite ? parent.startWrite(JSON.stringify([keys, scope])) : undefined;
   const ids = write && { operationId: write.operationId, operationAgeMs: write.operationAgeMs };
+  const idOrigin =
+    first.idOrigin ?? idOriginOf(first.operationId, readOnly === true ? undefined : parent);
   const run = async (chainOf?: () => string): Promise<Result<T, Refusal>> => {
     const callChain = chainOf?.() ?? first.callChain;
-    const result = await start([{ ...first, ...ids, callChain }, ...others], parent);
+    const result = await start([{ ...first, ...ids, callChain, idOrigin }, ...others], parent);
     if (!result.ok && isWithdrawable(result.error.reason)) write?.withdraw();
     return result;
   };

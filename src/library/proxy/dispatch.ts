@@ -222,7 +222,7 @@ export class Dispatcher {
       [TIMEOUT_HEADER]: String(timeoutMs),
     });
     if (call.isIdChosen) added[CHOSEN_HEADER] = "1";
-    if (call.isOperation) Object.assign(added, this.#senders.headersFor(claim, call));
+    Object.assign(added, this.#senders.headersFor(claim, call));
     if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);
     const endpoint = endpointOf(address, nodeId);

@@ -15,9 +15,11 @@ import { digestOf } from "./operation.ts";
 export const PROOF_HEADER = "cadastre-proof";
 /** What the library proves: it sends the request for itself. */
 export const OWN_REQUEST = "library";
-/** A sender without the secret is served all the same, so it asks less often than a node. */
+/** A sender without the secret is served or told to ask, so it asks less often than a node. */
 const SENDER_PAUSE_MS = 10_000;
 const NODE_PAUSE_MS = 1_000;
+/** A wrong proof may mean that our own copy is outdated, but anybody can send one. */
+const MISMATCH_PAUSE_MS = 10_000;
 
 export type Prove = (claim: CheckedClaim) => string | undefined;
 
@@ -42,23 +44,23 @@ export class CallerProofs {
 
   make(claim: CheckedClaim, sender: string): string | undefined {
     this.#secret.refresh(claim.epoch, SENDER_PAUSE_MS);
-    const secret = this.#secret.ofKeyspace(claim.keyspace);
-    if (secret === undefined) return undefined;
-    // The digest is cut short, so it cannot be extended.
-    return digestOf(`${secret} ${keyToHeader(claim.key)} ${claim.operationId ?? ""} ${sender}`);
+    return proofOf(this.#secret.forSending(claim.keyspace), claim, sender);
   }
 
-  /** For one call. A node would refuse a repeat with a proof that the first attempt lacked. */
+  /**
+   * For one call. A node that serves strangers would refuse a repeat with a proof that the first
+   * attempt lacked.
+   */
   forCall(): Prove {
     let hasNone = false;
     return (claim) => {
-      const proof = hasNone ? undefined : this.make(claim, OWN_REQUEST);
+      const proof = hasNone && !this.#secret.wasDenied ? undefined : this.make(claim, OWN_REQUEST);
       hasNone = proof === undefined;
       return proof;
     };
   }
 
-  /** Which of the senders the request proves, if any. It waits only for a missing secret. */
+  /** Which of the senders the request proves, if any. It waits only if it proves none. */
   check(
     claim: CheckedClaim,
     proof: unknown,
@@ -66,20 +68,32 @@ export class CallerProofs {
   ): Result<string | undefined, Refusal> | Promise<Result<string | undefined, Refusal>> {
     if (typeof proof !== "string") return ok(undefined);
     const judge = (): Result<string | undefined, Refusal> => {
-      const proven = senders.find((sender) => isSame(proof, this.make(claim, sender)));
+      const secret = this.#secret.ofKeyspace(claim.keyspace);
+      const proven = senders.find((sender) => isSame(proof, proofOf(secret, claim, sender)));
       return proven !== undefined || this.#secret.covers(claim.epoch)
         ? ok(proven)
         : cannotCheck("the cluster's caller secret");
     };
     this.#secret.refresh(claim.epoch, NODE_PAUSE_MS);
     const judged = judge();
-    return judged.ok ? judged : (this.#secret.whenAsked()?.then(judge) ?? judged);
+    if (judged.ok && judged.value !== undefined) return judged;
+    this.#secret.renew(MISMATCH_PAUSE_MS);
+    return this.#secret.whenAsked()?.then(judge) ?? judged;
   }
 }
 
 export function cannotCheck(missing: string): Result<never, Refusal> {
   const message = `this node cannot check who calls until it has ${missing}; try again`;
   return failed(localRefusal("TRANSIENT", message, { retryAfterMs: NODE_PAUSE_MS / 4 }));
+}
+
+function proofOf(
+  secret: string | undefined,
+  { key, operationId = "" }: CheckedClaim,
+  sender: string,
+): string | undefined {
+  // The digest is cut short, so it cannot be extended.
+  return secret && digestOf(`${secret} ${keyToHeader(key)} ${operationId} ${sender}`);
 }
 
 function isSame(given: string, expected: string | undefined): boolean {

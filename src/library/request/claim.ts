@@ -35,6 +35,8 @@ export interface Claim {
   readonly hops?: number | undefined;
   /** Identifies the `serial` handlers that await this request. Pass it on unchanged. */
   readonly callChain?: string | undefined;
+  /** Says whose the operation id is, where its form does not. Pass it on unchanged. */
+  readonly idOrigin?: string | undefined;
 }
 
 /** A claim whose fields are within their limits. */
@@ -47,6 +49,8 @@ type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 export const AGE_HEADER = "cadastre-age";
 export const CHAIN_HEADER = "cadastre-chain";
+export const ID_ORIGIN_HEADER = "cadastre-id-origin";
+const ID_ORIGIN = /^(?:chosen|[\w-]{22})$/;
 /** A longer chain keeps its latest turns (call-chain.ts). */
 export const CHAIN_TURNS_MAX = 64;
 export const CALL_ID_CHARS = 12;
@@ -94,6 +98,11 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
     if (!CHAIN.test(textOf(claim.callChain) ?? ""))
       return invalid("chain", "the claim's callChain unchanged");
     checked.callChain = claim.callChain;
+  }
+  if (claim.idOrigin) {
+    if (!ID_ORIGIN.test(textOf(claim.idOrigin) ?? ""))
+      return invalid("id-origin", "the claim's idOrigin unchanged");
+    checked.idOrigin = claim.idOrigin;
   }
   return ok(checked);
 }
@@ -161,6 +170,7 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
   if (maxStalenessMs) headers["cadastre-staleness"] = String(maxStalenessMs);
   if (hops) headers["cadastre-hops"] = String(hops);
   if (claim.callChain) headers[CHAIN_HEADER] = claim.callChain;
+  if (claim.idOrigin) headers[ID_ORIGIN_HEADER] = claim.idOrigin;
   return Object.assign(headers, traceHeaders());
 }
 
@@ -189,6 +199,7 @@ export function headersToClaim(
     maxStalenessMs: toNumber(headers["cadastre-staleness"]),
     hops: toNumber(headers["cadastre-hops"]),
     callChain: textOf(headers[CHAIN_HEADER]),
+    idOrigin: textOf(headers[ID_ORIGIN_HEADER]),
   });
 }
 

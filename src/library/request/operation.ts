@@ -11,6 +11,8 @@ import type { Refusal } from "../../common/wire/api.ts";
 export const OUTSIDE = "outside:";
 export const LIBRARY = "library:";
 export const NO_CREDENTIALS = "none";
+/** Begins the caller of a nested write. A digest of its handler's caller follows. */
+export const FOR_PARENT: string = `${LIBRARY}for-`;
 /** Covers a repeat's way to its owner, which its stated age leaves out, and the drift of clocks. */
 export const AGE_MARGIN_MS = 1_000;
 /** 132 bits in base64url. */
@@ -41,6 +43,11 @@ export function isChosenId(id: string | undefined): boolean {
   return id !== undefined && !GENERATED_ID.test(id);
 }
 
+/** Whether the id has the form of those that the library generates or derives. */
+export function isLibraryId(id: string): boolean {
+  return GENERATED_ID.test(id) || id.startsWith(DERIVED);
+}
+
 /** A multipart body has a random boundary, so two of the same content differ. */
 export function isComparable(contentType: string | undefined): boolean {
   return !/^multipart\//i.test(contentType ?? "");
@@ -59,14 +66,24 @@ export function otherBody(): Refusal {
 }
 
 /**
- * Whether a repeat may have the result of the first caller. A record of 0.3.0 names none. Programs
- * that use the library are trusted with each other's ids, and may renew a token between attempts.
+ * Whether a repeat may have the result of the first caller (id-origin.ts). A record of 0.3.0 names
+ * none, and one of 0.7.0 names no parent. The PostgreSQL fence has the same rule in SQL.
  */
 export function isSameCaller(first: string | undefined, again: string | undefined): boolean {
-  if (first === undefined || again === undefined) return true;
-  return (
-    (first.startsWith(LIBRARY) && again.startsWith(LIBRARY)) || hasSameCredentials(first, again)
-  );
+  if (first === undefined || again === undefined || hasSameCredentials(first, again)) return true;
+  // A program may renew its token between attempts, but a repeat without any is another caller's.
+  const arePrograms = first.startsWith(LIBRARY) && again.startsWith(LIBRARY);
+  if (!arePrograms || again === LIBRARY + NO_CREDENTIALS) return false;
+  const firstParent = parentIn(first);
+  const parent = parentIn(again);
+  return firstParent === undefined || parent === undefined || firstParent === parent;
+}
+
+/** The digest of the handler's caller, if this is the caller of a nested write. */
+export function parentIn(caller: string): string | undefined {
+  const end = FOR_PARENT.length + DIGEST_CHARS;
+  const isNested = caller.length > end && caller.startsWith(FOR_PARENT);
+  return isNested ? caller.slice(FOR_PARENT.length, end) : undefined;
 }
 
 /** A program without credentials may prove itself in another way, so no outsider equals it. */

@@ -18,6 +18,7 @@ import { RouteCache } from "../client/routing/route-cache.ts";
 import type {
   AttemptControl,
   Destination,
+  OperationId,
   Routed,
   RouteStats,
   Send,
@@ -25,6 +26,7 @@ import type {
 import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "../request/claim.ts";
+import { idOriginOf } from "../request/id-origin.ts";
 import { checkLimits } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
 import { hasTls, withoutScheme } from "../request/address.ts";
@@ -75,6 +77,9 @@ import { RunningHandler } from "../request/running-handler.ts";
 const ID_IN_HEADER =
   "a routed write takes no id from the header cadastre-operation; pass the option operationId";
 const NO_STREAM = "routes.request ignores the option stream; call routes.fetch";
+
+/** A retry with the id of a RouteError must state the same origin as the call that failed. */
+const ID_ORIGINS = new WeakMap<OperationId, string>();
 
 /** Twice the default lease, so that a request outlasts a failover. */
 export const DEADLINE_MS = 20_000;
@@ -327,18 +332,20 @@ export class Routes {
     const tried = this.#proofs.whenTried();
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
-      const claim = checkClaim({ keyspace: this.keyspace, key, callChain: chainOf?.(), ...to });
+      const claim = checkClaim({
+        keyspace: this.keyspace,
+        key,
+        callChain: chainOf?.(),
+        idOrigin,
+        ...to,
+      });
       if (!claim.ok) return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
       return send({ claim: claim.value, proof: prove(claim.value), ...to }, control);
     };
     const parent = RunningHandler.current();
-    const isWrite = !isRead && maxStalenessMs === 0;
-    const naming = this.#ids.name(
-      options.operationId,
-      ageMs,
-      { key, route },
-      isWrite ? parent : undefined,
-    );
+    const writer = !isRead && maxStalenessMs === 0 ? parent : undefined;
+    const naming = this.#ids.name(options.operationId, ageMs, { key, route }, writer);
+    const idOrigin = naming && originOf(options.operationId, naming.operationId, writer);
     const signal = options.signal ?? undefined;
     const limits = {
       attemptMs,
@@ -380,6 +387,17 @@ function isUncommitted({ headers }: Response | RoutedResponse): boolean {
   return hasTag(headers, "Headers")
     ? (headers as Headers).has(UNCOMMITTED_HEADER)
     : UNCOMMITTED_HEADER in headers;
+}
+
+function originOf(
+  given: SendOptions["operationId"],
+  id: OperationId,
+  parent: RunningHandler | undefined,
+): string | undefined {
+  if (typeof given === "object") return ID_ORIGINS.get(given);
+  const origin = idOriginOf(given, parent);
+  if (origin !== undefined) ID_ORIGINS.set(id, origin);
+  return origin;
 }
 
 /** One attempt of a unary call, with the claim in its metadata. */

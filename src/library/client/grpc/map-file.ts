@@ -15,10 +15,12 @@ const ABANDONED_MS = 3_600_000;
 
 /**
  * Stores a keyspace's map in a file; use one file per keyspace. Creates the folder if needed. A
- * crash leaves either the old map or the new one. Other users cannot read the file.
+ * crash leaves either the old map or the new one. The file holds the keyspace's caller secret, and
+ * other users cannot read it.
  */
 export function mapFile(file: string): MapStore {
   return {
+    isPrivate: true,
     load: () =>
       readFile(file).catch((error: NodeJS.ErrnoException) => {
         if (error.code === "ENOENT") return undefined;

@@ -52,6 +52,8 @@ export class Knowledge implements SavedMap {
   /** How far the watch has come in each shard. */
   readonly watchedTo: Map<GroupId, Revision> = new Map();
   isSaved = true;
+  /** The caller secret that was saved last. */
+  secret: string | undefined;
   /** False: it was saved by an earlier process, and may be of another cluster. */
   isChecked = true;
   readonly #listeners = new Set<() => void>();
@@ -65,6 +67,7 @@ export class Knowledge implements SavedMap {
     this.map = start.map;
     this.revision = start.revision;
     this.resumeToken = start.resumeToken;
+    this.secret = start.secret;
   }
 
   /** Whether a change to the key's range would be told unasked. */

@@ -11,12 +11,13 @@ import { positionOf } from "../../../common/keys/position.ts";
 import type { Descriptor, Refusal } from "../../../common/wire/api.ts";
 import { type Reason, reasonRow } from "../../../common/wire/errors.ts";
 import { KEY_BYTES_MAX } from "../../../common/wire/limits.ts";
+import { CallerSecret } from "../calls/caller-secret.ts";
 import { localRefusal } from "../errors.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { Waker } from "../wait.ts";
 import { ageOf, forgetUncertain, mayHaveRun, noteUncertain } from "./attempts/age.ts";
-import { nowhereToSend, UNSTARTED } from "./attempts/attempt.ts";
+import { NO_PROOF, nowhereToSend, UNSTARTED } from "./attempts/attempt.ts";
 import type { Denials } from "./attempts/denials.ts";
 import { Exchange } from "./attempts/exchange.ts";
 import type { UnreachableOwners } from "./attempts/unreachable.ts";
@@ -82,6 +83,8 @@ export class Operation<Value> {
   #hint: Descriptor | undefined;
   #hops = 0;
   #mayHaveRun = false;
+  /** The cluster has given us its secret since a node has asked for a proof. */
+  #hasFreshSecret = false;
   #last: Refusal | undefined;
   #recheck: Question["recheck"] | undefined;
 
@@ -253,6 +256,7 @@ export class Operation<Value> {
     if (!isAnswered && refusal.reason === "DENIED" && target !== undefined) {
       return this.#checkDenial(refusal, route, target);
     }
+    if (refusal.metadata["cause"] === NO_PROOF) return this.#renewSecret(refusal);
     if (step.kind === "giveUp") throw this.#refused(refusal);
     if (step.kind === "follow") {
       this.#hops++;
@@ -279,6 +283,20 @@ export class Operation<Value> {
     if (this.#hasNews || this.#task.signal.aborted) return;
     if (isFinal) throw this.#refused(refusal);
     this.#hint = undefined;
+    await this.#pause(REFRESH_WAIT_MS, this.#with.refresher.refresh(this.#position));
+    await this.#pause(this.#retry.nextMs());
+  }
+
+  /** Throws if a fresh secret has not helped. After a restore, the route is outdated as well. */
+  async #renewSecret(refusal: Refusal): Promise<void> {
+    if (this.#hasFreshSecret) throw this.#refused(refusal);
+    let isFresh = false;
+    const asked = CallerSecret.of(this.#known.world).afterDenial();
+    await this.#pause(
+      Infinity,
+      asked.then((isAnswered) => (isFresh = isAnswered)),
+    );
+    this.#hasFreshSecret = isFresh;
     await this.#pause(REFRESH_WAIT_MS, this.#with.refresher.refresh(this.#position));
     await this.#pause(this.#retry.nextMs());
   }

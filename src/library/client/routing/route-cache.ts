@@ -6,6 +6,7 @@
 import { type Key, keyToBytes } from "../../../common/base/key.ts";
 import { isHashed, positionOf } from "../../../common/keys/position.ts";
 import type { CallOptions } from "../calls/call.ts";
+import { CallerSecret } from "../calls/caller-secret.ts";
 import {
   warnOfCacheOptions,
   warnOfCallOptions,
@@ -86,6 +87,7 @@ export class RouteCache {
     checkOptions(options);
     const endMs = world.clock.nowMs() + (limits.deadlineMs ?? world.defaultDeadlineMs);
     const saved = await restoreMap(options);
+    if (saved?.secret !== undefined) CallerSecret.of(world).restore(options.keyspace, saved.secret);
     const start = saved ?? emptyMap(await readTerms(world, options.keyspace, limits));
     const cache = new RouteCache(world, options, { ...start, isRestored: saved !== undefined });
     if (saved === undefined && options.watch !== false) await cache.#firstFrame(endMs, limits);

@@ -41,6 +41,11 @@ export interface MapStore {
   load(): Promise<Bytes | undefined>;
   /** Atomically replaces the stored bytes with the parts. A cache runs one save at a time. */
   save(parts: Iterable<Bytes>): Promise<void>;
+  /**
+   * Nobody else can read the bytes, so they may include the keyspace's caller secret. Nodes that
+   * require TLS then serve a client that has started without the cluster. Default: false.
+   */
+  readonly isPrivate?: boolean | undefined;
 }
 
 export type RouteEvent =

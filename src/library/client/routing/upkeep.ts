@@ -7,6 +7,7 @@ import { generationOf, type Revision } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { spansOverlap } from "../../../common/base/span.ts";
 import type { CallOptions } from "../calls/call.ts";
+import { CallerSecret } from "../calls/caller-secret.ts";
 import { hasOutgrown, readDepartures } from "../departed-nodes.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
 import { DELAYS, Retry } from "../retry.ts";
@@ -192,10 +193,13 @@ export class Upkeep {
     const known = this.#known;
     const { keyspace, onEvent, store } = known.options;
     if (store === undefined) return;
+    const secrets = store.isPrivate === true ? CallerSecret.of(known.world) : undefined;
     for (let pauseMs = FIRST_SAVE_MS, isOpen = true; isOpen;) {
       isOpen = await this.#pause(pauseMs);
-      if (known.isSaved) continue;
+      const secret = secrets?.forSending(keyspace);
+      if (known.isSaved && secret === known.secret) continue;
       known.isSaved = true;
+      known.secret = secret;
       pauseMs = SAVE_EVERY_MS;
       await store.save(savedMapToParts(known)).catch((error: unknown) => {
         known.isSaved = false;

@@ -20,6 +20,8 @@ const PROMPT_FAILURE_MS = 250;
 export const STILL_RUNNING = "running";
 /** The `cause` with which an owner refuses a repeat that it may not run. */
 export const NO_RECEIPT = "receipt";
+/** The `cause` with which a node denies a caller that has not proved it belongs to the cluster. */
+export const NO_PROOF = "noProof";
 /** The metadata with which an owner says that no attempt of the operation has run. */
 export const UNSTARTED = "unstarted";
 

@@ -23,8 +23,9 @@ import type { KeyspaceRecord, NodeAddresses, Owner } from "../../../../common/wi
 import type { Block } from "./block.ts";
 import { RouteMap } from "./route-map.ts";
 
-/** 1: the first. It covers block.ts and packed-route.ts, too. */
+/** The forms cover block.ts and packed-route.ts too. In the second, a secret follows the form. */
 const FORM = 1;
+const FORM_WITH_SECRET = 2;
 const CRC_BYTES = 4;
 /** Summed up in about a millisecond. */
 const PART_BYTES = 256 * 1024;
@@ -45,10 +46,17 @@ export interface SavedMap {
   readonly revision: Revision;
   readonly resumeToken: Bytes | undefined;
   readonly map: RouteMap;
+  /** The keyspace's caller secret. */
+  readonly secret?: string | undefined;
 }
 
-interface Head extends Omit<SavedMap, "map"> {
+interface Head extends Omit<SavedMap, "map" | "secret"> {
   readonly nodes: readonly { readonly nodeId: string; readonly told: NodeAddresses | undefined }[];
+}
+
+interface Whole {
+  readonly head: Head;
+  readonly leaves: readonly Bytes[];
 }
 
 const revision = brandedUint<Revision>();
@@ -66,12 +74,15 @@ const head = struct<Head>({
   resumeToken: optional(byteString),
   nodes: list(struct<Head["nodes"][number]>({ nodeId: text, told: optional(told) })),
 });
-const whole = struct<{ head: Head; leaves: readonly Bytes[] }>({ head, leaves: list(byteString) });
+const body = { head, leaves: list(byteString) };
+const plain = struct<Whole>(body);
+const withSecret = struct<Whole & { secret: string }>({ secret: text, ...body });
 
 /** Of the map as it is now, however late the parts are taken. */
-export function savedMapToParts({ map, resumeToken, ...saved }: SavedMap): Iterable<Bytes> {
+export function savedMapToParts({ map, resumeToken, secret, ...saved }: SavedMap): Iterable<Bytes> {
   const writer = new ByteWriter();
-  writer.byte(FORM);
+  writer.byte(secret === undefined ? FORM : FORM_WITH_SECRET);
+  if (secret !== undefined) text.write(writer, secret);
   // A node's number is its place in the list, so a free number gets a name that no node can have.
   const nodes = map.targets.all.map((one, at) => one ?? { nodeId: `#${at}`, told: undefined });
   head.write(writer, { ...saved, resumeToken, nodes });
@@ -81,12 +92,15 @@ export function savedMapToParts({ map, resumeToken, ...saved }: SavedMap): Itera
 /** Total; the error says why it is no map. */
 export function bytesToSavedMap(bytes: Bytes): Result<SavedMap, string> {
   const length = bytes.length - CRC_BYTES;
-  if (length < 1 || bytes[0] !== FORM) return failed("this version cannot read its format");
+  const isKnown = bytes[0] === FORM || bytes[0] === FORM_WITH_SECRET;
+  if (length < 1 || !isKnown) return failed("this version cannot read its format");
   // Not a Buffer, whose slices are no copies: each leaf needs memory of its own.
-  const body = new Uint8Array(bytes.buffer, bytes.byteOffset, length);
+  const summed = new Uint8Array(bytes.buffer, bytes.byteOffset, length);
   const crc = new DataView(bytes.buffer, bytes.byteOffset).getUint32(length, true);
-  if (crc !== crc32c(body)) return failed("it is damaged");
-  const read = decode(whole, body.subarray(1));
+  if (crc !== crc32c(summed)) return failed("it is damaged");
+  const rest = summed.subarray(1);
+  const read: Result<Whole & Pick<SavedMap, "secret">, string> =
+    bytes[0] === FORM ? decode(plain, rest) : decode(withSecret, rest);
   if (!read.ok) return read;
   const { nodes, ...saved } = read.value.head;
   const leaves = read.value.leaves.map(({ buffer }) => new DataView(buffer));
@@ -95,7 +109,7 @@ export function bytesToSavedMap(bytes: Bytes): Result<SavedMap, string> {
     const target = map.targets.of(node.nodeId);
     if (node.told !== undefined) target.learn(node.told);
   }
-  return ok({ ...saved, map });
+  return ok({ ...saved, map, secret: read.value.secret });
 }
 
 function* withLeaves(writer: ByteWriter, leaves: readonly Block[]): Generator<Bytes> {
