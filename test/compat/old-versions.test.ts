@@ -11,7 +11,7 @@ import { VirtualNodes } from "../kit/virtual/nodes.ts";
 const [ONE, LOST] = [1, 3] as [ServerId, ServerId];
 const PAGE = { pageSize: 0, pageToken: "" };
 
-test.each(["0.3.0", "0.4.0", "0.5.0"] as const)(
+test.each(["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const)(
   "a cluster of %s elects and serves nobody, until its lost member is removed",
   async (release) => {
     let build = moduleOf<typeof today>(
@@ -21,6 +21,7 @@ test.each(["0.3.0", "0.4.0", "0.5.0"] as const)(
     const cluster = new VirtualCluster({ coreOf: () => build.createServerCore });
     await cluster.create("kv");
     await cluster.clock.advance(5_000);
+    const stored = [CLUSTER_VERSIONS[release], cluster.core(ONE).groups.rootState.lineage];
     build = today;
     for (const id of cluster.ids) cluster.crash(id);
     for (const id of cluster.ids) if (id !== LOST) cluster.restart(id);
@@ -39,7 +40,7 @@ test.each(["0.3.0", "0.4.0", "0.5.0"] as const)(
       { value: { verdict: "noLeader", problems: [{ kind: "clusterTooOld" }, {}] } },
     ]);
     const { lineage, version } = cluster.core(ONE).groups.rootState;
-    expect([version, lineage]).toEqual([CLUSTER_VERSIONS[release], undefined]);
+    expect([version, lineage]).toEqual(stored);
 
     const change = { addServerIds: [], promoteServerIds: [], removeServerIds: [LOST] };
     for (const group of [SHARD, ROOT]) {
@@ -62,5 +63,5 @@ test("a new cluster serves although a founder has stopped before the first elect
   await placed.create({ partitions: 1 });
   await placed.join("a");
   await cluster.until(() => placed.nodes.get("a")?.ranges().length === 1);
-  expect(cluster.root.version).toBe(7);
+  expect(cluster.root.version).toBe(8);
 });

@@ -7,8 +7,6 @@
 export const FIRST_VERSION = 1;
 /** Nodes and clients are served from this version on. Below it, a server only keeps its logs. */
 export const SERVED_VERSION = 8;
-/** Store positions, the id of a generation, pending in-sync minimums, returning a moved range. */
-export const DURABILITY_VERSION = 8;
 /** The fleet version (law 63). */
 export const FLEET_AWARE_VERSION = 9;
 /** The highest that this program supports. It is not released yet, so it may still grow. */

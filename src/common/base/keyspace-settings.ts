@@ -3,8 +3,6 @@
  * version checks, library options, flags, defaults and JSON are derived from it.
  */
 
-import { DURABILITY_VERSION } from "./cluster-version.ts";
-
 export const REASSIGN_MS_MAX = 3_600_000;
 /** Copies of one range, the owner's included. */
 export const REPLICAS_MAX = 7;
@@ -102,7 +100,6 @@ const COPY_COUNT = {
   max: REPLICAS_MAX,
   what: "a number of copies",
 } as const;
-const BALANCE_SETTINGS = [DURABILITY_VERSION, "balancing as a setting of the keyspace"] as const;
 
 export const KEYSPACE_SETTINGS: SettingsTable = {
   placement: {
@@ -168,7 +165,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     tag: 100,
     values: { kind: "word", words: ["count", "load"], wirePrefix: "BY_" },
     byDefault: "count",
-    needs: BALANCE_SETTINGS,
     flag: "--balance-by <measure>",
     help: "what automatic placement evens out (initially count)",
   },
@@ -177,7 +173,6 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     values: { kind: "size" },
     byDefault: 0,
     hasPresence: true,
-    needs: BALANCE_SETTINGS,
     flag: "--split-above <size>",
     help: "with --balance-by load: split larger ranges; 0 turns it off",
   },

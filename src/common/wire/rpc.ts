@@ -145,7 +145,7 @@ export interface CallRules<Request, Input> {
   /** The answer does not come from replicated state, so a server that lags may give it. */
   readonly ignoresLag?: true;
   /** A follower has the shard's leader answer the request. */
-  readonly asksLeader?: (request: Draft<Request>, clusterVersion: number) => boolean;
+  readonly asksLeader?: (request: Draft<Request>) => boolean;
   /** Narrows the keyspace that `group` names to one shard. Default: its first. */
   readonly routingKey?: (request: Draft<Request>) => RoutingKey | undefined;
   /** Client and server both reject the request until the cluster has this version. */

@@ -4,7 +4,7 @@
  */
 
 import type { GroupId, LogIndex, LogTimeMs, Revision, Term } from "../../common/base/brands.ts";
-import { DURABILITY_VERSION, SERVED_VERSION } from "../../common/base/cluster-version.ts";
+import { SERVED_VERSION } from "../../common/base/cluster-version.ts";
 import type { EntryMeta } from "../machine/group.ts";
 import { RootMachine } from "../machine/root/machine.ts";
 import { raiseTo } from "../machine/root/servers.ts";
@@ -15,26 +15,22 @@ import { raiseVersion } from "../machine/shard/upgrade.ts";
 import type { ClusterImage } from "./load.ts";
 
 /**
- * It depends on the arguments alone, so every server computes the same bytes. The first nodes may
- * report before all servers run, so the version that records their purges cannot wait for that.
+ * It depends on the argument alone, so every server computes the same bytes. The first nodes may
+ * report before all servers run, so it begins at the version from which a cluster serves them.
  */
-export function emptyImage(
-  cluster: ClusterRecord,
-  maxVersion: number = DURABILITY_VERSION,
-): ClusterImage {
-  const version = maxVersion < DURABILITY_VERSION ? SERVED_VERSION : DURABILITY_VERSION;
+export function emptyImage(cluster: ClusterRecord): ClusterImage {
   const root = new RootMachine();
   const serverIds = cluster.servers.map(({ serverId }) => serverId);
   root.apply(entry(1), { requestId: undefined, command: { kind: "initCluster", cluster } });
-  root.apply(entry(2), { requestId: undefined, command: raiseTo(version, serverIds) });
-  return { root, shards: cluster.shardGroups.map((group) => emptyShard(group, version)) };
+  root.apply(entry(2), { requestId: undefined, command: raiseTo(SERVED_VERSION, serverIds) });
+  return { root, shards: cluster.shardGroups.map(emptyShard) };
 }
 
 /** It has applied no entry, and by that the restored shard knows that it is being rebuilt. */
-function emptyShard(group: GroupId, version: number): ShardMachine {
+function emptyShard(group: GroupId): ShardMachine {
   const shard = new ShardMachine(group);
   const { state } = shard;
-  raiseVersion(state, new EntryScope(1 as Revision, state.timeMs), version);
+  raiseVersion(state, new EntryScope(1 as Revision, state.timeMs), SERVED_VERSION);
   return shard;
 }
 

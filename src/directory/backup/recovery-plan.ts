@@ -20,7 +20,7 @@ export interface SurvivingReplica {
 }
 
 export interface FenceState {
-  /** Always true. Servers of 0.6.0 read it. */
+  /** Always true. Servers of 0.7.0 cannot decode the answer without it. */
   readonly canBeFenced: boolean;
   readonly fence: FenceRecord | undefined;
 }

@@ -2,7 +2,6 @@
  * One request to another node's mover, and its reply.
  */
 
-import { faultIn } from "../../common/base/text/faults.ts";
 import { limited } from "../client/wait.ts";
 import {
   fromFrame,
@@ -36,8 +35,7 @@ export async function exchange(
   if (ended.kind !== "answered") throw new Error(`${peer.address} did not answer in ${limitMs} ms`);
   const reply = fromFrame(REPLY, ended.value);
   if (reply.kind !== "refused") return reply;
-  if (ended.value.hasNoRoom === true || faultIn(reply.why) === "noRoom")
-    throw new NoRoom(reply.why);
+  if (ended.value.hasNoRoom === true) throw new NoRoom(reply.why);
   throw new Error(`${peer.address} refused: ${reply.why}`);
 }
 

@@ -29,11 +29,11 @@ import type { Change, DataRange, Entry, Receipt, ReceiptName } from "./range-mov
 import type { Touched } from "./store/written.ts";
 import { type Fork, type Version, VERSION } from "./holdings/version.ts";
 
-/** Ends a session's id. An owner of 0.6.0 takes a node without it for an older one. */
+/** Ends a session's id. An owner of 0.7.0 looks for {@link ROOM_MARK} before it. */
 export const HORIZON_SUFFIX = "/horizon";
 /** A node that wants a {@link SizeNotice} puts this before that suffix. Others are sent none. */
 export const ROOM_MARK = "/room";
-/** Ends a link's id. Without it, a node of 0.6.0 tells no times. */
+/** Ends a link's id. Every release has sent it. */
 export const TIMED_SUFFIX = "/timed";
 /** Cursors from this one on lead into a copy's receipt table. Lower ones are log positions. */
 export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
@@ -41,7 +41,7 @@ export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
 export interface Frame {
   readonly payload: Bytes;
   readonly crc32c: number;
-  /** Of a refusal. It is not in the payload, where nodes of 0.6.0 could not read past it. */
+  /** Of a refusal. It is not in the payload, whose form has no room for it. */
   readonly hasNoRoom?: boolean;
 }
 
@@ -130,7 +130,7 @@ export interface Heartbeat {
   readonly answered: number;
   /** The sessions whose copies have begun, or ceased, to have every acknowledged write. */
   readonly changed: readonly { readonly session: string; readonly isCurrent: boolean }[];
-  /** An owner of 0.6.0 sends none in its first heartbeat. */
+  /** The form of the message lets it be absent. */
   readonly times?: Times | undefined;
   /** The link seems slow, so the receiver should measure its links to the sender and to this. */
   readonly witness?: NodeAddress | undefined;

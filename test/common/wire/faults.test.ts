@@ -1,10 +1,10 @@
-// A node names its fault in a field, and one of 0.6.0 by a phrase. Both have the same effect.
+// A node names its fault in a field, and a stored record by a phrase.
 import { expect, test } from "vitest";
 import { faultIn, storedText } from "../../../src/common/base/text/faults.ts";
 import { isLapsing } from "../../../src/directory/balancer/observe/readiness/lateness.ts";
 import { Movers } from "../../cli/move/movers.ts";
 
-/** As release 0.6.0 sends and stores them. */
+/** As every release stores them. */
 const RELEASED = [
   ["it has lost data from the only copy of range 1-1-0: a bad block", "lostData"],
   ["it is slow: its store takes 900 ms, against 2 ms on its peers", "slowNode"],
@@ -17,7 +17,7 @@ const RELEASED = [
 
 test.each(RELEASED)("%j is the fault %s, and is stored as it is", (text, fault) => {
   expect(faultIn(text)).toBe(fault);
-  expect([storedText(text, undefined), storedText(text, fault)]).toEqual([text, text]);
+  expect(storedText(text, fault)).toBe(text);
 });
 
 test.each(RELEASED)("a text in other words than %j is stored as the fault %s", (_, fault) => {
@@ -26,7 +26,7 @@ test.each(RELEASED)("a text in other words than %j is stored as the fault %s", (
 });
 
 test.each([
-  [{ storeError: "it is slow: very" }, "node b is much slower than its peers"],
+  [{ storeError: "it is slow: very" }, "the store of b fails"],
   [{ storeError: "sluggish", storeFault: "slowNode" }, "node b is much slower than its peers"],
   [{ storeError: "it is slow to say EIO", storeFault: "other" }, "the store of b fails"],
 ] as const)("the status of a node that checks in with %j says %j", async (says, summary) => {
@@ -38,10 +38,10 @@ test.each([
   expect((await movers.operator.run("status")).stdout).toContain(summary);
 });
 
-test("a range is lapsing by its field, and by its phrase only if it has none", () => {
+test("a range is lapsing by its field, and not by its phrase", () => {
   const [phrase] = RELEASED[3];
   const range = { rangeId: "1-1-0", epoch: 1, isSlow: false };
   expect(isLapsing({ ...range, why: "late", fault: "lapsing" })).toBe(true);
-  expect(isLapsing({ ...range, why: phrase })).toBe(true);
+  expect(isLapsing({ ...range, why: phrase })).toBe(false);
   expect(isLapsing({ ...range, why: phrase, fault: "other" })).toBe(false);
 });

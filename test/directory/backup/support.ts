@@ -41,21 +41,18 @@ export function nextOf(image: ClusterImage, choices: Partial<NewGeneration> = {}
   return { generation: 1, clusterId, servers, removed: [], ...waits, ...choices };
 }
 
-/** Every server loses its disk, and starts again from the backup under the same cluster id. */
-/** `isOfVersion6` makes a backup of version 7 what it would have been before: without a lineage. */
-export type RestoreChoices = Partial<NewGeneration> & { readonly isOfVersion6?: boolean };
+/** `lacksLineage` drops the backup's lineage, which those before version 7 do not have. */
+export type RestoreChoices = Partial<NewGeneration> & { readonly lacksLineage?: boolean };
 
+/** Every server loses its disk, and starts again from the backup under the same cluster id. */
 export async function restore(
   cluster: VirtualCluster,
   backup: Bytes,
-  { isOfVersion6, ...choices }: RestoreChoices = {},
+  { lacksLineage, ...choices }: RestoreChoices = {},
 ): Promise<void> {
   for (const id of cluster.ids) cluster.crash(id);
   const image = await imageIn(backup);
-  if (isOfVersion6) {
-    image.root.state.lineage = undefined;
-    for (const { state } of [image.root, ...image.shards]) state.version = 6;
-  }
+  if (lacksLineage) image.root.state.lineage = undefined;
   beginGeneration(image, nextOf(image, choices));
   for (const id of cluster.ids) cluster.startFrom(id, await diskOf(image, id, cluster.ids));
 }

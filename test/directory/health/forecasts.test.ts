@@ -2,8 +2,7 @@
 import { expect, test } from "vitest";
 import { MIB } from "../../../src/common/base/room.ts";
 import type { ResourceUsage } from "../../../src/common/wire/rpcs/cluster/status.ts";
-import { IDLE_NODES, idleFindings } from "../../../src/directory/health/findings/idle-nodes.ts";
-import { NODE_CERTIFICATES } from "../../../src/directory/health/findings/node-certificates.ts";
+import { idleFindings } from "../../../src/directory/health/findings/idle-nodes.ts";
 import {
   createServerCore,
   type ServerCoreOptions,
@@ -113,34 +112,4 @@ test("nor is one that has a range in another shard, or a copy", () => {
   expect(idleFindings([shard(["a"]), shard(["a"])])).toHaveLength(1);
   expect(idleFindings([shard([]), shard(["a"])])).toEqual([]);
   expect(idleFindings([shard(["a"], 1)])).toEqual([]);
-});
-
-test("servers before 0.6.0 lack the new questions, which is no problem", async () => {
-  const asked = new Set<string>();
-  const world = await VirtualNodes.with(
-    ["a", "b"],
-    {},
-    {
-      coreOf: () => (options) =>
-        createServerCore({
-          ...options,
-          nodeCertificates: () => new Map(),
-          forwarder: {
-            forward: (to, call) => {
-              const name = call.method?.split("/").at(-1) ?? "";
-              if (name !== IDLE_NODES.name && name !== NODE_CERTIFICATES.name)
-                return options.forwarder.forward(to, call);
-              asked.add(name);
-              return options.forwarder.forward(to, { ...call, method: "Unknown" });
-            },
-          },
-        }),
-    },
-  );
-  await world.cli("node drain a --wait");
-  for (const id of world.cluster.ids) {
-    const asking = world.cluster.core(id).services.directory.getVerdict({}, WAIT);
-    expect((await world.cluster.answer(asking)).verdict).toBe("healthy");
-  }
-  expect(asked.size).toBe(2);
 });

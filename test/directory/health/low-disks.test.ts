@@ -2,8 +2,6 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
 import { MIB } from "../../../src/common/base/room.ts";
-import { LOW_DISKS } from "../../../src/directory/health/findings/disk-findings.ts";
-import { FINDINGS } from "../../../src/directory/health/findings/shard-findings.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
 import { followerAndLeader } from "../../kit/virtual/calls.ts";
 import { cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
@@ -98,28 +96,4 @@ test("a check-in that arrives at a follower tells the leader the node's room", a
   expect(await summariesAt(cluster, follower)).toHaveLength(1);
   await cluster.clock.advance(1_000);
   expect(await summariesAt(cluster, follower)).toEqual([]);
-});
-
-test("a server before 0.6.0 is sent no finding of the new kind, and is not missed", async () => {
-  const findings: string[] = [];
-  const cluster = new VirtualCluster({
-    coreOf: () => (options) =>
-      createServerCore({
-        ...options,
-        forwarder: {
-          forward: async (to, call) => {
-            if (call.method?.endsWith(LOW_DISKS.name) === true)
-              return options.forwarder.forward(to, { ...call, method: "Unknown" });
-            const answer = await options.forwarder.forward(to, call);
-            if (call.method?.endsWith(FINDINGS.name) === true && "result" in answer)
-              findings.push(Buffer.from(answer.result).toString());
-            return answer;
-          },
-        },
-      }),
-  });
-  await withFullNode(cluster);
-  const { follower } = await followerAndLeader(cluster);
-  expect(await summariesAt(cluster, follower)).toEqual([]);
-  expect(findings).toEqual([expect.not.stringContaining("diskLow")]);
 });

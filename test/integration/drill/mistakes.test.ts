@@ -55,7 +55,7 @@ test("mistakes in adding a server", LONG, async () => {
   await running(withSettings(four, { "cluster.id": "ab".repeat(16) }), () =>
     fails(servers.type(ADD), new RegExp(`cluster.id: "${String(four.settings["cluster.id"])}"`)),
   );
-  await running(withSettings(four, { maxClusterVersion: 7 }), async () => {
+  await running(withSettings(four, { maxClusterVersion: 8 }), async () => {
     for (const port of ["7401", "7402"]) {
       await fails(servers.type(ADD.replace("7400", port)), /give its `grpc` address/);
     }

@@ -5,7 +5,7 @@ import path from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { codeBlocks } from "../../docs/markdown.ts";
 import { readPage } from "../../docs/pages.ts";
-import { BINARY, releasedBuild } from "../../kit/processes/builds.ts";
+import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import { outputOf, type Running } from "../../kit/processes/child.ts";
 import { cleanUp } from "../../kit/processes/cleanups.ts";
 import { there } from "../../kit/there.ts";
@@ -87,10 +87,13 @@ request.on("response", () => console.log("served")).on("error", ({ code }) => co
 );
 
 test(
-  "a cluster of 0.6.0 gets the variable, and is upgraded one server at a time",
+  "a cluster without TLS needs the variable, and is upgraded one server at a time",
   LONG,
   async () => {
-    const [{ binary: released }, boot] = await Promise.all([releasedBuild("0.6.0"), openNetwork()]);
+    const [{ binary: released }, boot] = await Promise.all([
+      releasedBuild(LAST_RELEASE),
+      openNetwork(),
+    ]);
     const machines = [await boot(1), await boot(2), await boot(3)];
     const node = await boot(4);
     const consent = { CADASTRE_INSECURE: "1" };

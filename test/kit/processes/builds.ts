@@ -17,12 +17,12 @@ import type * as fence from "../../../src/library/fence/index.ts";
 import { outputOf, start, startProgram } from "./child.ts";
 import { modulePath } from "./module-path.ts";
 
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] as const;
 export type Release = (typeof RELEASES)[number];
 /** The release that mixed clusters and benchmarks run beside this build. */
-export const LAST_RELEASE: Release = "0.6.0";
+export const LAST_RELEASE: Release = "0.7.0";
 /** The last release whose cluster version is below today's. */
-export const LAST_OF_OLDER_VERSION: Release = "0.6.0";
+export const LAST_OF_OLDER_VERSION: Release = "0.7.0";
 export const COMMITS: Readonly<Record<Release, string>> = {
   "0.1.0": "87d69fa",
   "0.2.0": "951a730f",
@@ -30,6 +30,7 @@ export const COMMITS: Readonly<Record<Release, string>> = {
   "0.4.0": "e63f5afb",
   "0.5.0": "38d03867",
   "0.6.0": "91e3da7d",
+  "0.7.0": "4b91426c",
 };
 /** The highest cluster version that each release supports. */
 export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
@@ -39,12 +40,14 @@ export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
   "0.4.0": 5,
   "0.5.0": 6,
   "0.6.0": 7,
+  "0.7.0": 8,
 };
 /** The script that bundles a release. Earlier releases ran the compiler's output. */
 const BUNDLERS: Readonly<Partial<Record<Release, string>>> = {
   "0.4.0": "src/cli/bundle.mjs",
   "0.5.0": ".ci/bundle.mjs",
   "0.6.0": ".ci/bundle.mjs",
+  "0.7.0": ".ci/bundle.mjs",
 };
 
 export interface Build {
@@ -81,10 +84,14 @@ export async function releasedBuild(release: Release): Promise<Build> {
   try {
     await extractRelease(commit, draft);
     await symlink(path.join(ROOT, "node_modules"), path.join(draft, "node_modules"));
+    // From 0.7.0 on, the build makes the code of the wire from the protos.
+    const generator = path.join(draft, ".ci/generate.mjs");
+    if (existsSync(generator))
+      await outputOf(start(generator, ["src/common/wire/generated"], { cwd: draft }));
     const compiler = path.join(ROOT, "node_modules/typescript/bin/tsc");
     await outputOf(start(compiler, ["-p", "tsconfig.json", "--noCheck"], { cwd: draft }));
     await addBundle(release, draft);
-    await addOlderPackages(draft);
+    if (RELEASES.indexOf(release) <= RELEASES.indexOf("0.6.0")) await addOlderPackages(draft);
     await rename(draft, root).catch((cause: unknown) => {
       if (existsSync(path.join(root, "dist/cli/main.js"))) return;
       throw new Error(`${root} holds an incomplete build; delete it`, { cause });

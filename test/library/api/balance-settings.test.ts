@@ -37,11 +37,3 @@ test.for([
   expect((await placed.cli(`keyspace create kv ${flags}`)).stderr).toMatch(why);
   expect((await placed.run(placed.client.keyspaces.listKeyspaces({}))).keyspaces).toEqual([]);
 });
-
-test("servers that would ignore them are refused by name, but update still works", async () => {
-  const placed = new VirtualNodes({ count: 1, versionOf: () => 7 });
-  await expect(placed.create(BY_LOAD)).rejects.toThrow("cluster version 8");
-  await placed.create();
-  expect((await placed.cli("keyspace update kv --balance-by load")).exitCode).toBe(0);
-  expect(await balancerOf(placed)).toMatchObject({ balanceBy: "load" });
-});

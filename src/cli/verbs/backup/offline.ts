@@ -99,10 +99,7 @@ export async function rebuild(
   const dataDir = path.resolve(context.cwd, server.dataDir);
   const servers = new ClusterServers(config).configured;
   const identity = { clusterId: cluster.id, name: cluster.name, servers };
-  const image = emptyImage(
-    { ...identity, shardGroups: shardGroups(config) },
-    config.maxClusterVersion,
-  );
+  const image = emptyImage({ ...identity, shardGroups: shardGroups(config) });
   const targets = [{ serverId: server.id as ServerId, dataDir }];
   const options = { ...choices, ...identity, targets, timers: systemTimers };
   const { generation, lineage } = await restoreImage(image, options);

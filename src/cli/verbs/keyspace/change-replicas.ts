@@ -1,12 +1,11 @@
 // `keyspace update --replicas`. A higher `--min-in-sync` beside it is set only once the new copies
-// are in sync, because until then it would refuse every write. From cluster version 8 the cluster
-// does that by itself, so an interrupted command loses nothing.
+// are in sync, because until then it would refuse every write. The cluster does that by itself,
+// so an interrupted command loses nothing.
 import { defaultMinInSync } from "../../../common/base/keyspace-settings.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
-import { CoordinationError } from "../../../library/client/errors.ts";
-import type { KeyspaceRecord, UpdateKeyspaceRequest } from "../../../common/wire/api.ts";
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
 import type { CliContext } from "../../context.ts";
@@ -55,22 +54,6 @@ export function changeOf(before: KeyspaceRecord, options: Options): Change | und
   // The cluster would apply at once a minimum that the earlier number of replicas allows.
   const stated = wanted > had ? options.minInSync : undefined;
   return { now: { ...settings, replicas, minInSync: stated }, minInSyncLater: wanted };
-}
-
-/** Below cluster version 8, an update cannot carry a minimum that waits for its new replicas. */
-export async function send(
-  { call, client }: Pick<Waiting, "call" | "client">,
-  before: KeyspaceRecord,
-  request: Pick<UpdateKeyspaceRequest, "keyspace"> & Change["now"],
-): Promise<KeyspaceRecord> {
-  try {
-    return (await client.keyspaces.updateKeyspace(request, call)).keyspace;
-  } catch (error) {
-    const isEarly = error instanceof CoordinationError && error.refusal.field === "min_in_sync";
-    if (!isEarly || request.replicas === undefined) throw error;
-    const minInSync = before.minInSync ?? 1;
-    return (await client.keyspaces.updateKeyspace({ ...request, minInSync }, call)).keyspace;
-  }
 }
 
 export function warnings(before: KeyspaceRecord, after: KeyspaceRecord): string[] {

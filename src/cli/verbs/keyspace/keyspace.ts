@@ -221,11 +221,11 @@ async function updateKeyspace(
     const copying = resizing.changeOf(before, options);
     const request = { keyspace: name, ...given, ...terms, ...placement, ...copying?.now };
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
-    let keyspace = changesRecord
-      ? await resizing.send({ client, call }, before, request).catch((error: unknown) => {
+    let { keyspace } = changesRecord
+      ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
           throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
         })
-      : before;
+      : { keyspace: before };
     for (const line of resizing.warnings(before, keyspace)) context.note(line);
     const isLeftToCluster = options.minInSync === undefined && keyspace.pendingMinInSync;
     if (copying?.minInSyncLater !== undefined && !isLeftToCluster) {

@@ -6,7 +6,6 @@ import type { LossFallback, RangeRecord } from "../../../common/wire/api.ts";
 import { ITEMS_MAX } from "../../../common/wire/limits.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
-import { asCoordinationError } from "../../../library/client/errors.ts";
 import { countText } from "../../render/table.ts";
 import { listShardGroups } from "../directory/keyspaces.ts";
 
@@ -27,13 +26,8 @@ export async function findFallbacks(
     else last.rangeIds.push(rangeId);
   }
   const found: LossFallback[] = [];
-  try {
-    for (const part of parts)
-      found.push(...(await client.moves.previewLoss({ nodeId, ...part }, call)).fallbacks);
-  } catch (error) {
-    // A loss must be acceptable while the cluster's version is held back, too.
-    if (asCoordinationError(error).refusal.metadata["cause"] !== "clusterVersion") throw error;
-  }
+  for (const part of parts)
+    found.push(...(await client.moves.previewLoss({ nodeId, ...part }, call)).fallbacks);
   return found;
 }
 

@@ -1,6 +1,6 @@
 /**
  * The faults of a storage node that the program acts on. Messages name them in a field. Stored
- * records and release 0.6.0 have no such field, and know a fault by a phrase in its text.
+ * records have no such field, and know a fault by a phrase in its text.
  */
 
 export type Fault = "other" | "lostData" | "slowNode" | "foreignStore" | "noRoom" | "lapsing";
@@ -16,14 +16,14 @@ export const PHRASES: Readonly<Record<Exclude<Fault, "other">, string>> = {
 
 const LEADING = ["lostData", "slowNode", "foreignStore", "lapsing"] as const;
 
-/** The fault of a text that came without the field. A move's reason quotes its copy's refusal. */
+/** The fault of a stored text. A move's reason quotes its copy's refusal. */
 export function faultIn(text: string): Fault {
   const leading = LEADING.find((fault) => text.startsWith(PHRASES[fault]));
   return leading ?? (text.includes(PHRASES.noRoom) ? "noRoom" : "other");
 }
 
 /** The text as it is stored: {@link faultIn} then gives the fault that its sender has named. */
-export function storedText(text: string, fault: Fault | undefined): string {
-  if (fault === undefined || fault === faultIn(text)) return text;
+export function storedText(text: string, fault: Fault = "other"): string {
+  if (fault === faultIn(text)) return text;
   return `${fault === "other" ? "it reports" : PHRASES[fault]}: ${text}`;
 }

@@ -5,7 +5,6 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { DURABILITY_VERSION } from "../../base/cluster-version.ts";
 import {
   chosenSettings,
   givenSettings,
@@ -36,7 +35,7 @@ import {
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers } from "../protobuf/messages.ts";
 import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
-import { inKeyspace, type Loose, type Need, type Rpc, unary } from "../rpc.ts";
+import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import { header } from "./common.ts";
 import { splitKeys } from "./imports.ts";
 import {
@@ -166,9 +165,6 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   isImporting: flag,
 });
 
-const KEY_STATE: Need = [DURABILITY_VERSION, "a keyspace with state"];
-const DATA_IMPORT: Need = [DURABILITY_VERSION, "an import of data"];
-
 export interface CreateKeyspaceRequest extends OptionalSettings {
   /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
   readonly splitKeys?: readonly Bytes[] | undefined;
@@ -206,8 +202,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     scope: (request) => ({ keyspaces: [request.name] }),
     retry: "requestId",
     group: "root",
-    needs: (request) =>
-      request.hasState ? KEY_STATE : versionNeeded(chosenSettings(withDefaultMinimum(request))),
+    needs: (request) => versionNeeded(chosenSettings(withDefaultMinimum(request))),
     onSplit: "unaffected",
     request: refined(
       message({
@@ -246,8 +241,6 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
       },
     ),
     answer: keyspaceAnswer,
-    // A server of 0.6.0 would take an absent minimum for 1.
-    complete: withDefaultMinimum,
   },
 );
 
@@ -283,7 +276,7 @@ export const updateKeyspace: Rpc<
   scope: inKeyspace,
   retry: "requestId",
   group: "root",
-  needs: (request) => (request.isImporting === undefined ? versionNeeded(request) : DATA_IMPORT),
+  needs: versionNeeded,
   onSplit: "byHandler",
   request: refined(message(updateFields), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;

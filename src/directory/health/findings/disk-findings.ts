@@ -10,10 +10,7 @@ import { shardQuery, type ShardQuery } from "../../server/calls/shard-queries.ts
 
 type LowDisk = Pick<Finding, "subject" | "cause">;
 
-/**
- * This is a question of its own, because a server before 0.6.0 fails on a finding of a kind that it
- * does not know. Such a server does not ask it, and has no answer to it.
- */
+/** Servers of 0.7.0 ask for these apart from the other findings. */
 export const LOW_DISKS: ShardQuery<object, readonly LowDisk[]> = shardQuery<
   object,
   readonly LowDisk[]

@@ -3,12 +3,10 @@
  * them, so no failed move shows that the drain is stuck.
  */
 
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import { blockedText } from "../../balancer/explain/local-data.ts";
 import { noEligibleNodeText } from "../../balancer/explain/range.ts";
 import type { ClusterView, KeyspaceView, NodeView } from "../../balancer/view/cluster.ts";
 import type { CopiedKeyspace, CopiedRange, CopiesView } from "../../balancer/view/copies.ts";
-import type { ViewSource } from "../../balancer/view/read-cluster.ts";
 import {
   heirsOf,
   lackOfRoomText,
@@ -23,15 +21,9 @@ import { divided } from "../range-cause.ts";
 /** The most pairs of a range and a node that are examined for the drains of one shard. */
 const PAIRS_MAX = 100_000;
 
-export function* blockedDrains(
-  { root }: ViewSource,
-  cluster: ClusterView,
-  copies: CopiesView,
-): Generator<Finding> {
-  for (const finding of [...withoutNode(cluster), ...withoutTarget(copies)]) {
-    // An older server could not list a problem of the other kind.
-    if (finding.kind === "moveStuck" || root.version >= DURABILITY_VERSION) yield finding;
-  }
+export function* blockedDrains(cluster: ClusterView, copies: CopiesView): Generator<Finding> {
+  yield* withoutNode(cluster);
+  yield* withoutTarget(copies);
 }
 
 function* withoutNode(cluster: ClusterView): Generator<Finding> {

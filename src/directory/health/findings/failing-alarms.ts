@@ -27,16 +27,16 @@ const ALARMS = list(
   }),
 );
 
-export const FAILING_ALARMS: ShardQuery<object, readonly NodeAlarms[]> = {
-  ...shardQuery<object, readonly NodeAlarms[]>("FailingAlarms", struct({}), ALARMS, (source) =>
-    [...(source.readiness?.processes ?? [])]
-      .flatMap(([nodeId, { lastReport }]) =>
-        (lastReport?.failingAlarms ?? []).map((one) => ({ ...one, nodeId })),
-      )
-      .slice(0, ITEMS_MAX),
-  ),
-  ifUnknown: [],
-};
+export const FAILING_ALARMS: ShardQuery<object, readonly NodeAlarms[]> = shardQuery<
+  object,
+  readonly NodeAlarms[]
+>("FailingAlarms", struct({}), ALARMS, (source) =>
+  [...(source.readiness?.processes ?? [])]
+    .flatMap(([nodeId, { lastReport }]) =>
+      (lastReport?.failingAlarms ?? []).map((one) => ({ ...one, nodeId })),
+    )
+    .slice(0, ITEMS_MAX),
+);
 
 /** Keeps the most attempts of each node and keyspace, because some reports may be behind. */
 export function alarmFindings(all: readonly NodeAlarms[]): Finding[] {

@@ -5,13 +5,11 @@
  * otherwise the owner. No planner reads any of this.
  */
 
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
-import { failed, ok } from "../../../common/base/result.ts";
+import { ok } from "../../../common/base/result.ts";
 import { REPORT_EVERY_MS } from "../../../common/base/usage.ts";
 import type { Identity } from "../../../common/tls/identity.ts";
 import { LINKS_MAX } from "../../../common/wire/limits.ts";
 import type * as api from "../../../common/wire/api.ts";
-import { refusal } from "../../../common/wire/refusal.ts";
 import { KEY_RULES_REPORT_MS, LINK_REPORT_MS } from "../../../common/wire/rpcs/cluster/problems.ts";
 import type { LoadWindows } from "../../balancer/observe/load/windows.ts";
 import { nodeProfile, type RootState } from "../../machine/root/state.ts";
@@ -74,9 +72,6 @@ export const reportLinks: Handler<"reportLinks"> = async (groups, report, contex
   if (!found.ok) return found;
   const { keyspaceId, shard } = found.value;
   const root = groups.rootState;
-  // An older server could not list the problems that follow from it.
-  if (root.version < DURABILITY_VERSION)
-    return failed(refusal("INVALID", `this needs cluster version ${DURABILITY_VERSION}`));
   const { group, isLeader } = shard.access;
   const answer = { header: headerOf(groups, group), isLeader, isCutOff: false, suspects: [] };
   if (!isLeader) return ok(answer);

@@ -4,7 +4,6 @@
  */
 
 import type { Revision } from "../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { ViewSource } from "../../balancer/view/read-cluster.ts";
 import { keyspaceProfile, nodeProfile } from "../../machine/root/state.ts";
@@ -47,8 +46,7 @@ export function* manualFindings(source: ViewSource): Generator<Finding> {
       const next = isLocal ? `${start} \`${command}\`` : remedy;
       yield { kind: "rangesUnowned", ...about, count, cause, remedy: next };
     }
-    // An older server could not list a problem of this kind.
-    if (count === unownedCount || root.version < DURABILITY_VERSION) continue;
+    if (count === unownedCount) continue;
     const cause = "it is placed by hand, and they were released or never granted";
     yield { kind: "rangesUngranted", ...about, count: unownedCount - count, cause, remedy };
   }

@@ -16,7 +16,6 @@ import type { ShardGroup } from "../../server/groups/cluster-groups.ts";
 import { isOfOtherKeyspaces } from "../../balancer/observe/misplaced.ts";
 import { OWN_STORE_REMEDY } from "../../server/features/moves/stores.ts";
 import { standingReports } from "./unreachable.ts";
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 
 const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/reference/replication.md';
 
@@ -109,12 +108,8 @@ export function lateFleetFindings(source: ViewSource): Finding[] {
   return [{ kind: "nodesLate", subject: String(shard.group), cause }];
 }
 
-export function silentFleetFindings(
-  { root, shard }: ViewSource,
-  { silence }: ShardGroup,
-): Finding[] {
-  // An older server could not list a problem of this kind.
-  if (!silence.isTotal || root.version < DURABILITY_VERSION) return [];
+export function silentFleetFindings({ shard }: ViewSource, { silence }: ShardGroup): Finding[] {
+  if (!silence.isTotal) return [];
   const cause = "no node could take a range over, so their leases are kept for up to a minute";
   return [{ kind: "noRenewals", subject: String(shard.group), cause }];
 }

@@ -22,7 +22,6 @@ import { explanationOf } from "../../server/features/ranges/placement.ts";
 import { blockedDrains } from "./drain-findings.ts";
 import { manualFindings } from "./manual-findings.ts";
 import { stuckMoves } from "./move-findings.ts";
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import { findingText } from "../../balancer/explain/balancing.ts";
 
 const LISTED = new Set(["appendOnly", "noSplitKey", "slowToLoad"]);
@@ -72,7 +71,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
   }
   yield* manualFindings(source);
   yield* loadFindings(source);
-  yield* blockedDrains(source, cluster, copies);
+  yield* blockedDrains(cluster, copies);
   yield* stuckMoves(source, cluster);
 }
 
@@ -160,8 +159,6 @@ export function refusalTest(source: ViewSource, keyspace: Keyspace): (slot: Rang
 // Hot edges, and the ranges whose splits or moves for load have not helped (law 59).
 
 function* loadFindings(source: ViewSource): Generator<Finding> {
-  // An older server could not list a problem of this kind.
-  if (source.root.version < DURABILITY_VERSION) return;
   for (const keyspace of source.shard.keyspaces.values()) {
     const findings = (source.advisor?.findingsOf(source, keyspace) ?? []).filter(
       ({ kind, steps }) => LISTED.has(kind) || steps !== undefined,

@@ -26,7 +26,6 @@ import {
   silentFleetFindings,
 } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import { named, releaseText, suspicionText } from "../../balancer/explain/crashes.ts";
 import { BLAME_TUNING, crashesText } from "../../balancer/observe/blame/suspects.ts";
 import type { ClusterView } from "../../balancer/view/cluster.ts";
@@ -130,8 +129,6 @@ export function carryingRounder(): (rate: number) => number {
 
 function* awaitedCopyFindings(source: ViewSource): Generator<Finding> {
   const { nowMs, observations, root, shard } = source;
-  // An older server could not list a problem of this kind.
-  if (root.version < DURABILITY_VERSION) return;
   for (const session of shard.sessions.values()) {
     for (const awaited of observations.awaitedCopies.of(session, nowMs) ?? []) {
       const { keyspace, nodeId: subject, rangeCount } = awaited;

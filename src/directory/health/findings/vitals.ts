@@ -44,7 +44,6 @@ const serverId = brandedUint<ServerId>();
 export const PROBE: PeerMethod<{ readonly from: ServerId }, ProbeAnswer> = peerMethod({
   name: "Vitals",
   ...PLAIN_QUESTION,
-  ifUnknown: { vitals: undefined, report: undefined, sentCount: 0 },
   codecs: binaryCodecs(
     struct({ from: serverId }),
     struct<ProbeAnswer>({

@@ -15,3 +15,5 @@ export const GROWTH_VERSION = 5;
 export const NODE_NAMES_VERSION = 6;
 /** Lineages, witnesses of lost state, gaps in a restore, tagged keyspaces. */
 export const LINEAGE_VERSION = 7;
+/** Store positions, the id of a generation, pending in-sync minimums, returning a moved range. */
+export const DURABILITY_VERSION = 8;

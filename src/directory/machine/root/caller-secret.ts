@@ -3,7 +3,7 @@
  * backups and restores keep it, so that a repeat is known as the library's after a restore too.
  */
 
-import { DURABILITY_VERSION as version } from "../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION as version } from "../common/versions.ts";
 import { struct, text } from "../../../common/base/codec.ts";
 import { perState, table } from "../common/snapshot/table.ts";
 import type { RootFeature, RootState } from "./state.ts";

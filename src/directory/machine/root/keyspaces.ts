@@ -6,7 +6,6 @@
 
 import type { GroupId, Revision } from "../../../common/base/brands.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -39,6 +38,7 @@ import {
 } from "./types.ts";
 import {
   COPIES_VERSION,
+  DURABILITY_VERSION,
   LINEAGE_VERSION,
   MOVES_VERSION,
   PLACEMENT_VERSION,

@@ -5,11 +5,10 @@
  */
 
 import { generationOf } from "../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../common/base/cluster-version.ts";
 import { struct, text } from "../../../common/base/codec.ts";
 import { perState, table } from "../common/snapshot/table.ts";
 import type { RootFeature, RootState } from "./state.ts";
-import { LINEAGE_VERSION as version } from "../common/versions.ts";
+import { DURABILITY_VERSION, LINEAGE_VERSION as version } from "../common/versions.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {

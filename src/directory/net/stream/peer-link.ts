@@ -127,9 +127,7 @@ export class PeerLink {
     const { storeUuid, isJoined } = standing;
     const known = { servers: standing.servers(), acknowledged: this.#seen.all };
     const ids = localIds(this.#context, this.peer);
-    // Servers of 0.6.0 forward on streams only to a peer that offers them.
-    const offers = { takesForwardMany: true, takesProbes: true } as const;
-    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known, ...offers };
+    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known };
   }
 
   /** The Hello exchange is complete. `onEnd` is called when it breaks, not when it is replaced. */

@@ -55,10 +55,6 @@ export interface Hello extends PeerIds {
   readonly servers: ServerList | undefined;
   /** What the sender has seen the receiver acknowledge, at most one per group. */
   readonly acknowledged: readonly SeenAcknowledged[];
-  /** The sender serves ForwardMany. */
-  readonly takesForwardMany?: true;
-  /** It takes probes on that stream, too. */
-  readonly takesProbes?: true;
 }
 
 /** The most that a replica was seen to acknowledge: it held and promised this, durably. */
@@ -112,12 +108,7 @@ export function protoToHello(proto: Hello__Output): Result<Hello, InvalidArgumen
     bootNonce: one.bootNonce,
   }));
   if (fields.error !== undefined) return failed(fields.error);
-  const hello = { ...ids, bootNonce, attempt, storeUuid, isJoined, servers, acknowledged };
-  return ok({
-    ...hello,
-    ...(proto.takesForwardMany && { takesForwardMany: true }),
-    ...(proto.takesProbes && { takesProbes: true }),
-  });
+  return ok({ ...ids, bootNonce, attempt, storeUuid, isJoined, servers, acknowledged });
 }
 
 function protoToServers(bytes: Bytes, fields: Fields): ServerList | undefined {

@@ -75,7 +75,7 @@ export const askLeader: Stage = (next, { row }, host) => {
   const method: Relay = { ...relay, target: "leader", retry: "never" };
   return async (request, context) => {
     let group = namedPlace(row, request);
-    const isForLeader = asksLeader(request as object, host.rootState.version);
+    const isForLeader = asksLeader(request as object);
     if (group === undefined || !isForLeader) return next(request, context);
     if (typeof group === "string") {
       const place = await findPart(host, { keyspace: group }, context);

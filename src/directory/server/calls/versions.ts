@@ -8,7 +8,6 @@ import type { ServerId } from "../../../common/base/brands.ts";
 import {
   REACH_SERVED_VERSION,
   SERVED_VERSION,
-  FIRST_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
   type VersionHold,
@@ -30,7 +29,6 @@ const SUPPORTED = peerMethod({
   name: "SupportedVersion",
   ...PLAIN_QUESTION,
   codecs: binaryCodecs(struct({}), uint),
-  ifUnknown: FIRST_VERSION,
   whileInactive: true,
   serve: (groups: ClusterGroups) => ok(acceptedVersion(groups)),
 });

@@ -11,7 +11,7 @@ import { outcomeToBytes } from "../../../common/wire/proxied-read.ts";
 import { countdown } from "./countdown.ts";
 import { FRAMINGS, PEER_METHODS, readMessage, WITH_CALLER } from "./methods.ts";
 
-/** Every release answers an unknown method like this, and version detection relies on it. */
+/** Also the answer to a method of a later release. */
 export const NOT_LEADER: ForwardAnswer = {
   kind: "failed",
   outcome: "notApplied",

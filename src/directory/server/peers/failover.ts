@@ -7,7 +7,7 @@
 import { defined } from "../../../common/base/assert.ts";
 import { type GroupId, ROOT_GROUP, type ServerId } from "../../../common/base/brands.ts";
 import { encode } from "../../../common/base/codec.ts";
-import { failed, ok, type Result } from "../../../common/base/result.ts";
+import { failed, type Result } from "../../../common/base/result.ts";
 import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
 import type { CallContext } from "../../../common/wire/api-services.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
@@ -116,7 +116,7 @@ function senderOf<Request, Answer>(
   { group = ROOT_GROUP, isProbe, method, request }: PeerCall<Request, Answer>,
   context: CallContext,
 ): ((server: ServerId) => Promise<Reply<Answer>>) | undefined {
-  const { codecs, ifUnknown } = method;
+  const { codecs } = method;
   const { carriesCaller, carriesErrors, prefix } = FRAMINGS[method.framing];
   const { isAbandoned } = context;
   const caller = provenCaller(context.caller);
@@ -134,7 +134,6 @@ function senderOf<Request, Answer>(
       return { server, outcome: outcome ?? "unknown" };
     }
     if (reply.reason !== "notLeader") holders.onSilent(server);
-    else if (ifUnknown !== undefined) return { server, outcome: ok(ifUnknown) };
     return { server, outcome: reply.outcome };
   };
 }

@@ -47,8 +47,6 @@ export interface PeerMethod<Request, Answer> {
    * "ifNotApplied", it is asked only if the call certainly had no effect.
    */
   readonly retry: "hedge" | "ifNotApplied" | "never";
-  /** This stands for the answer of a server whose release lacks the method. */
-  readonly ifUnknown?: Answer;
   /** A server answers this method even while it is quarantined or not yet admitted. */
   readonly whileInactive?: boolean;
   /** A server answers this method even after a recovery has fenced it. */

@@ -19,7 +19,7 @@ const WAITING_MAX = 100;
 
 export class OldClusterError extends Error {
   readonly remedy: string =
-    `first let the cluster reach version ${SERVED_VERSION} under release 0.6.0, without ` +
+    `first let the cluster reach version ${SERVED_VERSION} under release 0.7.0, without ` +
     "maxClusterVersion; or stop all servers, and start them with this release without that setting";
 
   constructor(obstacle: string) {

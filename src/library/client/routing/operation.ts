@@ -205,9 +205,9 @@ export class Operation<Value> {
         this.#note(refusal, { nodeId, address: to.address, epoch }, atMs),
       onUnheard: ({ to }, said) => {
         const { refresher, unreachable } = this.#with;
-        const failure = { group: route.descriptor.group, address: to.address };
+        const failure = { address: to.address, why: said?.refusal.message };
         if (refresher.outageAt(position) !== undefined) unreachable.excuse(target);
-        else if (isOwner) unreachable.note(target, { ...failure, why: said?.refusal.message });
+        else if (isOwner) unreachable.note(target, failure);
       },
     }).result;
     if (answer.ok) return answer;

@@ -43,7 +43,7 @@ export class NodeHistory {
     return this.#record().purges;
   }
 
-  /** Throws UNTRUSTED for a session of another restore, which servers of 0.6.0 do not notice. */
+  /** Throws UNTRUSTED for a session of another restore. */
   async enter(cluster: ClusterFacts): Promise<void> {
     const { generation } = cluster.header;
     if (this.#knowsOther(cluster)) {

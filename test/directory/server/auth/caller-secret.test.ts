@@ -70,27 +70,6 @@ test("a router asks once, and passes the secret on", async () => {
   expect(count.calls).toBe(1);
 });
 
-test("proofs begin after an upgrade, but not within a call", async () => {
-  let version = 7;
-  const rig = await Rig.start({ count: 1, versionOf: () => version });
-  const [sender, node] = [connect(rig), connect(rig)];
-  await rig.pass(100);
-  const earlier = sender.proofs.forCall();
-  expect(earlier(CLAIM)).toBeUndefined();
-  const refused = node.proofs.check(CLAIM, "x", [OWN_REQUEST]);
-  expect(refused).toMatchObject({ error: { reason: "TRANSIENT" } });
-  version = 8;
-  rig.restartAll();
-  await rig.pass(10_000);
-  sender.proofs.forCall()(CLAIM);
-  await rig.pass(100);
-  const proof = there(sender.proofs.forCall()(CLAIM));
-  expect(earlier(CLAIM)).toBeUndefined();
-  const checked = await rig.result(Promise.resolve(node.proofs.check(CLAIM, proof, [OWN_REQUEST])));
-  expect(checked).toEqual({ ok: true, value: OWN_REQUEST });
-  expect([sender.count.calls, node.count.calls]).toEqual([2, 2]);
-});
-
 test("only an epoch of a later generation makes a node ask again, once a second", async () => {
   const rig = await Rig.start({ count: 1 });
   const { count, proofs } = connect(rig);

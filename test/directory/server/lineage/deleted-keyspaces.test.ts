@@ -62,13 +62,6 @@ test("the operator can choose the deleted keyspace, and the next restore does no
   await site.untilHealthy();
 });
 
-test("a cluster at version 7 stops too", async () => {
-  const site = await restoredBehindLaterData({ versionOf: () => 7 });
-  expect(site.cluster.root.version).toBe(7);
-  expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
-  expect((await site.verdict()).kinds).toContain("stateLost kv");
-});
-
 test.each([1, 3])(
   "a restore undoes a deletion if nothing was written since (%i)",
   async (replicas) => {

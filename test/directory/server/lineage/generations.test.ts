@@ -62,16 +62,3 @@ test("restarts of the servers and the node keep the id, and raise no alarm", asy
   await site.untilRead("first");
   expect(there(idInToken(site))).not.toBe(id);
 });
-
-test("a running node learns the id when its restored cluster reaches version 8", async () => {
-  let version = 7;
-  const { backup, site } = await restoredOnce({ versionOf: () => version });
-  expect(idInToken(site)).toBeUndefined();
-  version = 8;
-  site.cluster.restartAll();
-  await site.until(async () => idInToken(site) !== undefined);
-  expect(site.starts.get("a")).toBe(1);
-  version = 7;
-  await site.restore(backup);
-  await site.until(async () => site.said.some((line) => USED.test(line)));
-});

@@ -174,14 +174,6 @@ test("a store that replicates by itself logs no position, and restarts without a
   }
 });
 
-test("a cluster that is held at version 7 logs no position, and its nodes restart", async () => {
-  const site = await Site.filled("a", { versionOf: () => 7 });
-  await leave(site, "a");
-  expect(logged(site, "a")).toBeUndefined();
-  site.start("a");
-  await site.untilRead("first");
-});
-
 /** Stops a, b and c in turn, with a write that only the last two have. */
 async function stoppedInTurn(stopB: typeof leave = leave) {
   const site = await Site.filled("abc", THREE);

@@ -198,11 +198,11 @@ test.each([
 ])(
   "a backup without a lineage takes that of its nodes: %o",
   async ({ acceptDataLoss, isRunning }) => {
-    const site = await Site.filled("ab", { versionOf: () => 7 });
+    const site = await Site.filled("ab");
     const backup = await site.backup();
     const lineage = there(site.cluster.root.lineage);
     if (!isRunning) await site.kill();
-    await site.restore(backup, { acceptDataLoss, isOfVersion6: true });
+    await site.restore(backup, { acceptDataLoss, lacksLineage: true });
     if (!isRunning) {
       await site.pass(120_000);
       for (const id of "ab") site.start(id);
@@ -214,11 +214,11 @@ test.each([
 );
 
 test("a restored cluster whose nodes have no lineage draws one, and they take it", async () => {
-  const site = await Site.filled("a", { versionOf: () => 7 });
+  const site = await Site.filled("a");
   const backup = await site.backup();
   await site.kill();
   await withoutLineage(site, "a");
-  await site.restore(backup, { isOfVersion6: true });
+  await site.restore(backup, { lacksLineage: true });
   site.start("a");
   await site.until(async () => site.cluster.root.lineage !== undefined, 90_000);
   await site.pass(25_000);

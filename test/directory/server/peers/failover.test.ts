@@ -132,12 +132,6 @@ test("the late answer of a hedged attempt is handed over, so that its cursor is 
   expect(discarded).toEqual(["slow"]);
 });
 
-test("only a server that answers is taken to lack a method", async () => {
-  const rules = { target: "leader", retry: "never", ifUnknown: "old" } as const;
-  expect(await serversWith(FINE, OLD).call(rules)).toMatchObject({ said: "old", asked: [3] });
-  expect(await serversWith(FINE, DOWN).call(rules)).toMatchObject({ said: "TRANSIENT" });
-});
-
 test("a call that is abandoned, or too large for a message, is not sent", async () => {
   const { call } = serversWith(FINE);
   const unsent = { said: "TRANSIENT", ms: 0, asked: [] };

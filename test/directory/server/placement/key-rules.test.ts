@@ -159,13 +159,6 @@ test("functions, nodes without rules and other keyspaces are not compared", asyn
   await expect(join("f", { key: OLD, keyspaces: "all" })).rejects.toThrow("exactly one");
 });
 
-test("a cluster at version 7 takes no report of links", async () => {
-  const { nodes } = await fleet({ versionOf: () => 7 });
-  const report = { keyspace: "kv", senderId: "s", isProxy: true, isReady: true, links: [] };
-  const error = await nodes.error(nodes.client.directory.reportLinks(report));
-  expect(error).toMatchObject({ reason: "INVALID" });
-});
-
 test("a node's middlewares count together, and only while it has a session", async () => {
   const { causes, join, nodes, start } = await fleet();
   await start("a", [OLD, NEW]);

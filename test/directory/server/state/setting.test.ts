@@ -51,15 +51,6 @@ test.each([
   expect(placed.cluster.root.keyspaces.size).toBe(0);
 });
 
-test("at cluster version 7 it is refused by name, and a node that keeps state joins", async () => {
-  const placed = new VirtualNodes({ count: 1, versionOf: () => 7 });
-  keepState(placed.client);
-  await expect(placed.create(STATE)).rejects.toThrow(/keyspace with state.*cluster version 8/);
-  await placed.join("a");
-  await placed.create();
-  await placed.until({ a: 12 });
-});
-
 test("it and an import's mark outlast a shard split, a restart and a restore", async () => {
   const site = new StateSite({ count: 3, keyspace: { ...STATE, partitions: 2 } });
   site.start("a");

@@ -133,15 +133,3 @@ test("the server fills the default in, for a client that does not", async () => 
   expect(await create("three", 3)).toMatchObject({ value: { keyspace: { minInSync: 2 } } });
   expect(await create("two", 2)).toMatchObject({ error: { field: "min_in_sync" } });
 });
-
-test.each(["3", "3 --min-in-sync 2", "2 --min-in-sync 2"])(
-  "at cluster version 7, `keyspace update --replicas %s` waits to raise the minimum itself",
-  async (options) => {
-    const placed = new VirtualNodes({ versionOf: () => 7 });
-    await placed.create({ data: "local" });
-    const { exitCode, stderr } = await placed.cli(`keyspace update kv --replicas ${options}`);
-    expect([exitCode, stderr]).toEqual([5, expect.stringMatching(/then run .*--min-in-sync 2/)]);
-    const waiting = { replicas: Number(options[0]), pendingMinInSync: undefined };
-    expect(await placed.run(recordOf(placed.client))).toMatchObject(waiting);
-  },
-);

@@ -174,7 +174,7 @@ test.each<[string, () => unknown]>([
   expect([await problemsIn(world), warnings]).toEqual([{}, []]);
 });
 
-test("a node that states no free space is never told a size, as releases before 0.6.0", async () => {
+test("a node that states no free space is never told a size", async () => {
   const world = await startOnDisks("a");
   await writeMib(world, 1);
   await world.start("b");
@@ -183,13 +183,11 @@ test("a node that states no free space is never told a size, as releases before 
   expect(world.sent.filter(({ request }) => request.kind === "size")).toEqual([]);
 });
 
-test.each([
-  ["only in its text, as 0.6.0 does", ({ payload, crc32c }: Frame) => ({ payload, crc32c })],
-  [
-    "only in its field",
-    (sent: Frame) => ({ ...sent, ...toFrame(REPLY, { kind: "refused", why: "full" }) }),
-  ],
-])("a move ends at once if the receiver says that it has no room %s", async (_, changed) => {
+test("a move ends at once if the receiver says in its field that it has no room", async () => {
+  const changed = (sent: Frame) => ({
+    ...sent,
+    ...toFrame(REPLY, { kind: "refused", why: "full" }),
+  });
   const world = await withRoom(4 * MIB - 1);
   world.fault = async ({ deliver }) => {
     const reply = await deliver();

@@ -2,7 +2,6 @@
  * What is wrong with a cluster (proto/cadastre/v1/problems.proto). No call here writes to the log.
  */
 
-import { DURABILITY_VERSION } from "../../../base/cluster-version.ts";
 import type {
   GetVerdictAnswer,
   ReportKeyRulesAnswer,
@@ -31,7 +30,7 @@ export const reportUnreachable: Rpc<
 /** How often a sender repeats its report of links, while any is in doubt. */
 export const LINK_REPORT_MS = 10_000;
 
-/** Tells which owners the caller reaches. Below cluster version 8, the answer is INVALID. */
+/** Tells which owners the caller reaches. */
 export const reportLinks: Rpc<"directory", ReportLinksRequest, ReportLinksAnswer> = unary(
   "directory",
   "ReportLinks",
@@ -42,7 +41,7 @@ export const reportLinks: Rpc<"directory", ReportLinksRequest, ReportLinksAnswer
     retry: "idempotent",
     group: (request) => request.keyspace,
     onSplit: "byHandler",
-    asksLeader: (_, clusterVersion) => clusterVersion >= DURABILITY_VERSION,
+    asksLeader: () => true,
   },
 );
 

@@ -3,7 +3,6 @@
  * which old copies a loss can fall back on (proto/cadastre/v1/moves.proto).
  */
 
-import { DURABILITY_VERSION } from "../../../base/cluster-version.ts";
 import type {
   HeaderAnswer,
   LogStorePositionAnswer,
@@ -33,7 +32,6 @@ export const previewLoss: Rpc<"moves", PreviewLossRequest, PreviewLossAnswer> = 
     role: "operator",
     retry: "read",
     group: (request) => request.group,
-    needs: () => [DURABILITY_VERSION, "looking for old copies"],
     onSplit: "byCaller",
   },
 );

@@ -5,7 +5,6 @@
  */
 
 import { smallest } from "../../../../common/base/collections/extremes.ts";
-import { faultIn } from "../../../../common/base/text/faults.ts";
 import type { Session } from "../../../machine/shard/state.ts";
 import type { KeyspaceTerms } from "../../../machine/shard/types.ts";
 import { upNodeIds } from "../health.ts";
@@ -32,8 +31,8 @@ interface Claim {
   readonly condition: { readonly sickness: object | undefined };
 }
 
-export function isLapsing({ fault, why }: Unready): boolean {
-  return (fault ?? faultIn(why)) === "lapsing";
+export function isLapsing({ fault }: Unready): boolean {
+  return fault === "lapsing";
 }
 
 export class Lateness {

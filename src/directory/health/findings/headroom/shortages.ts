@@ -1,6 +1,6 @@
 /**
  * Pools that could not carry their load or their data after a loss: the notices of `status`, and
- * the warnings of `node can-stop`. A server before 0.6.0 knows neither question, and finds nothing.
+ * the warnings of `node can-stop`.
  */
 
 import { list, struct, text } from "../../../../common/base/codec.ts";

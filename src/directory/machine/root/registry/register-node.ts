@@ -3,7 +3,6 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -15,7 +14,12 @@ import {
 } from "../../../../common/base/codec.ts";
 import type { CommandDeclaration } from "../../common/feature.ts";
 import { type Label, labelCodec, type ProcessStart, processStartCodec } from "../types.ts";
-import { COPIES_VERSION, GROWTH_VERSION, PLACEMENT_VERSION } from "../../common/versions.ts";
+import {
+  COPIES_VERSION,
+  DURABILITY_VERSION,
+  GROWTH_VERSION,
+  PLACEMENT_VERSION,
+} from "../../common/versions.ts";
 
 /** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
 export interface RegisterNode {

@@ -4,7 +4,7 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION as version } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION as version } from "../../common/versions.ts";
 import { bool, brandedUint, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState } from "../../common/snapshot/table.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../common/versions.ts";
 import { struct, text } from "../../../../common/base/codec.ts";
 import { mapTable } from "../../common/snapshot/table.ts";
 import type { ShardResult } from "../answers.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../common/versions.ts";
 import { spansOverlap } from "../../../../common/base/span.ts";
 import { untrustedNodeId } from "../grants/untrusted-marks.ts";
 import { wallMsAt } from "../ledger/recording.ts";

@@ -3,7 +3,6 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -64,7 +63,12 @@ import {
 import { reportCopies } from "./reports.ts";
 import { noteOldCopies } from "./salvage.ts";
 import { afterRestore } from "./hooks.ts";
-import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION as version } from "../../common/versions.ts";
+import {
+  COPIES_VERSION,
+  DURABILITY_VERSION,
+  GROWTH_VERSION,
+  MOVES_VERSION as version,
+} from "../../common/versions.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { liveSession } from "../ranges/ranges.ts";
 import { setList } from "./tables.ts";

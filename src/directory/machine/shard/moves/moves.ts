@@ -3,7 +3,7 @@
  * (reports.ts), every entry reviews it (review.ts), and cleanup.ts finishes it.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../common/versions.ts";
 import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
 import { isClosed, isSuperseded, keyspaceOf, ownerOf, setSuccessor } from "../ranges/ranges.ts";

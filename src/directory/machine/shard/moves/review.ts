@@ -3,7 +3,7 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../common/versions.ts";
 import { CANNOT_CONVERGE } from "../../../../common/base/text/convergence.ts";
 import {
   grantRange,

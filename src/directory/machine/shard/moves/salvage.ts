@@ -6,7 +6,7 @@
 
 import { defined } from "../../../../common/base/assert.ts";
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../common/versions.ts";
 import { type Span, spanIntersection, spansOverlap } from "../../../../common/base/span.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { liveSession } from "../ranges/ranges.ts";

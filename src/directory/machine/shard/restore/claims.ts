@@ -11,7 +11,6 @@ import {
   compareBytes,
   EMPTY_BYTES,
 } from "../../../../common/base/bytes.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   byteString,
@@ -32,7 +31,7 @@ import {
 } from "../../common/snapshot/table.ts";
 import { type DataPosition, positionCodec } from "../moves/records.ts";
 import { epochCodec, type Holder } from "../types.ts";
-import { COPIES_VERSION as version } from "../../common/versions.ts";
+import { COPIES_VERSION as version, DURABILITY_VERSION } from "../../common/versions.ts";
 
 const CLAIM_KINDS = [
   // The backup names the node as the holder, or lists its copy as in sync.

@@ -5,7 +5,7 @@
  */
 
 import { type Epoch, generationOf, type Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION as version } from "../../../../common/base/cluster-version.ts";
+import { DURABILITY_VERSION as version } from "../../common/versions.ts";
 import { largest } from "../../../../common/base/collections/extremes.ts";
 import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { MOVE_LIMITS } from "../moves/records.ts";

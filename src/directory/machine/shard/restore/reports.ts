@@ -7,7 +7,6 @@
  */
 
 import type { Epoch } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   byteString,
@@ -25,7 +24,7 @@ import { CLAIM_TABLES, claimCodec, claimsOf, type PurgeClaim, purgeClaimCodec } 
 import { Holders, type SpanClaim } from "./holders.ts";
 import { followPurges, notePurges } from "./purges.ts";
 import { HighestMarks, type Mark } from "../../past/highest-marks.ts";
-import { COPIES_VERSION, MOVES_VERSION } from "../../common/versions.ts";
+import { COPIES_VERSION, DURABILITY_VERSION, MOVES_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -8,12 +8,11 @@
  */
 
 import { type Epoch, generationOf, type Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, type Codec, struct, text } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table, type TableState } from "../../common/snapshot/table.ts";
 import { epochCodec, type KeyspaceTerms } from "../types.ts";
-import { LINEAGE_VERSION } from "../../common/versions.ts";
+import { DURABILITY_VERSION, LINEAGE_VERSION } from "../../common/versions.ts";
 
 export interface Witness {
   readonly nodeId: string;

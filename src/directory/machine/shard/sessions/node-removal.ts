@@ -4,7 +4,6 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, list, struct, text } from "../../../../common/base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { hasOtherCopyInSync } from "../moves/copies.ts";
@@ -27,7 +26,7 @@ import {
 } from "../types.ts";
 import { sessionRemainingMs } from "./renewals.ts";
 import { withdrawClaims } from "../restore/hooks.ts";
-import { PLACEMENT_VERSION } from "../../common/versions.ts";
+import { DURABILITY_VERSION, PLACEMENT_VERSION } from "../../common/versions.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {

@@ -4,7 +4,6 @@
 
 import { assert, defined } from "../../../../common/base/assert.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { addOverlap } from "../grants/overlaps.ts";
 import { endDue } from "../leases/due.ts";
@@ -14,7 +13,7 @@ import { putRange } from "./frozen-span.ts";
 import type { CarriedCopyItem, CarriedItem, CarriedRange, Manifest } from "./records.ts";
 import { resumedMs, resumeLeases } from "./resume.ts";
 import { takeCarriedClaims } from "../restore/hooks.ts";
-import { COPIES_VERSION } from "../../common/versions.ts";
+import { COPIES_VERSION, DURABILITY_VERSION } from "../../common/versions.ts";
 
 /** One part of a copy. The first part of a later attempt discards an incomplete earlier one. */
 export interface StageSpan {

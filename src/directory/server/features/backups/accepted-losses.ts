@@ -4,7 +4,6 @@
  */
 
 import type { Epoch } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, brandedUint, list, struct, text, uint } from "../../../../common/base/codec.ts";
 import { ok } from "../../../../common/base/result.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -66,8 +65,7 @@ export function lastCall(groups: Serving): Duty<ShardGroup> {
 }
 
 export async function lossLines(groups: Serving, context: CallContext): Answered<string[]> {
-  const { generation, version } = groups.rootState;
-  if (generation === 0 || version < DURABILITY_VERSION) return ok([]);
+  if (groups.rootState.generation === 0) return ok([]);
   const parts = await queryShards(groups, ACCEPTED_LOSSES, {}, context);
   if (!parts.ok) return parts;
   const lines = parts.value.flat().map(lossText);

@@ -4,7 +4,6 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -23,8 +22,7 @@ export const getCallerSecret: Handler<"getCallerSecret"> = async (groups, _reque
 
 async function create(groups: Serving, context: CallContext): Promise<Refusal | undefined> {
   const unread = await readBarrier(groups.root, context);
-  const { rootState } = groups;
-  if (unread || rootState.version < DURABILITY_VERSION || callerSecretOf(rootState)) return unread;
+  if (unread || callerSecretOf(groups.rootState)) return unread;
   const command = { kind: "setCallerSecret", secret: randomBytes(32).toString("hex") } as const;
   const set = await askRoot(groups, { command }, context);
   return set.ok ? readBarrier(groups.root, context) : set.error;

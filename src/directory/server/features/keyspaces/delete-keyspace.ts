@@ -3,7 +3,6 @@
  * whether or not the caller waits.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, uint } from "../../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
@@ -88,8 +87,8 @@ async function refuseInRebuild(
   { keyspaceId, name }: { readonly keyspaceId: number; readonly name: string },
   context: CallContext,
 ): Promise<api.Refusal | undefined> {
-  const { generation, version } = groups.rootState;
-  if (generation === 0 || version < DURABILITY_VERSION) return undefined;
+  const { generation } = groups.rootState;
+  if (generation === 0) return undefined;
   const asked = { query: IS_REBUILDING, question: keyspaceId, keyspaceId };
   const survey = await surveyShards(groups, asked, context);
   if (!survey.ok) return survey.error;

@@ -3,7 +3,6 @@
  * finished by the root's leader (duties.ts).
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import {
@@ -142,8 +141,8 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   }
   const flaw = tenantsFlaw(request, kind);
   if (flaw !== undefined) return failed(invalidField(flaw));
-  const defersMinimum = (groups.rootState.version >= DURABILITY_VERSION && !!replicas) || undefined;
-  const unfit = await refuseChangedMinimum(groups, { ...request, defersMinimum }, context);
+  const defersMinimum = replicas ? true : undefined;
+  const unfit = await refuseChangedMinimum(groups, request, context);
   if (unfit !== undefined) return failed(unfit);
   const given = toStored(givenSettings(request));
   const policy = given.placement && policyOf(given);

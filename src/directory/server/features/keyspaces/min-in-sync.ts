@@ -73,18 +73,18 @@ export async function refuseNewMinimum(
 /** undefined: the keyspace may have the minimum that the update gives it, now or later. */
 export async function refuseChangedMinimum(
   groups: Serving,
-  request: UpdateKeyspaceRequest & { readonly defersMinimum: boolean | undefined },
+  request: UpdateKeyspaceRequest,
   context: CallContext,
 ): Promise<Refusal | undefined> {
-  const { defersMinimum, keyspace } = request;
+  const { keyspace } = request;
   const { keyspaceIds, keyspaces } = groups.rootState;
   const known = keyspaces.get(keyspaceIds.get(keyspace) ?? 0);
   const present = known?.replicas ?? 1;
   const byDefault = present === 1 ? defaultMinInSync(request.replicas) : 1;
-  if ((request.minInSync ?? byDefault) === undefined) return unstated(keyspace);
-  const minInSync = request.minInSync ?? (defersMinimum ? byDefault : undefined) ?? 1;
+  const minInSync = request.minInSync ?? byDefault;
+  if (minInSync === undefined) return unstated(keyspace);
   if (minInSync <= (known?.minInSync ?? 1)) return undefined;
-  const replicas = (defersMinimum && request.replicas) || present;
+  const replicas = request.replicas || present;
   if (minInSync <= replicas) return refuseUnfitNodes(groups, keyspace, context);
   const message = `min_in_sync is above the replicas of ${keyspace} (${replicas}); lower it`;
   return refusal("INVALID", message, {

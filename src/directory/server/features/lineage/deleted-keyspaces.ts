@@ -3,7 +3,6 @@
  * deleted since (law 57). Such a keyspace stops until the operator has chosen which data is right.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { commandLine, optionText } from "../../../../common/base/text/command-line.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -15,7 +14,6 @@ import { showsDeletion, witnessesOf } from "../../../machine/shard/restore/witne
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type { Finding } from "../../../health/problems.ts";
 import { ask } from "../../calls/group-calls.ts";
-import { requireVersion } from "../../calls/versions.ts";
 import type { Serving } from "../serving.ts";
 import { named, NAMED_MAX } from "./named.ts";
 
@@ -26,12 +24,9 @@ export async function stopForLaterKeyspaces(
   claims: readonly SpanClaim[],
   context: CallContext,
 ): Promise<Refusal | undefined> {
-  const find = (): ReturnType<typeof laterKeyspaceWitnesses> =>
-    laterKeyspaceWitnesses(shard.state, claims, groups.rootState.version);
-  if (find().length === 0) return undefined;
-  // A cluster that was restored from an older backup is about to raise its version.
-  await requireVersion(groups, "a witness of a deleted keyspace", context, DURABILITY_VERSION);
-  const command = { kind: "noteWitnesses", witnesses: find() } as const;
+  const witnesses = laterKeyspaceWitnesses(shard.state, claims, groups.rootState.version);
+  if (witnesses.length === 0) return undefined;
+  const command = { kind: "noteWitnesses", witnesses } as const;
   const noted = await ask(groups, shard.state.group, "done", { command }, context);
   return noted.ok ? undefined : noted.error;
 }
@@ -49,8 +44,6 @@ export async function hearPurges(
     .map(({ epochFloor, keyspace, upTo }) => ({ name: keyspace, nodeId, epochFloor, upTo }))
     .filter(({ name, upTo }) => upTo > (claimsOf(state).purges.get(name)?.upTo ?? 0));
   if (purges.length === 0 || claimsOf(state).rules === undefined) return undefined;
-  await requireVersion(groups, "the report of a purge", context, DURABILITY_VERSION);
-  if (groups.rootState.version < DURABILITY_VERSION) return undefined;
   const command = { kind: "reportPurges", purges } as const;
   const noted = await ask(groups, state.group, "done", { command }, context);
   return noted.ok ? undefined : noted.error;

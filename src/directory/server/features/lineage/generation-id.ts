@@ -5,7 +5,6 @@
 
 import { randomUUID } from "node:crypto";
 import { type Epoch, REVISION_INDEX_LIMIT } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -21,8 +20,7 @@ import type { Serving } from "../serving.ts";
 const RETRY_MS = 2_000;
 
 export function lacksGenerationId(root: RootState): boolean {
-  const needsId = root.generation > 0 && root.version >= DURABILITY_VERSION;
-  return needsId && generationIdOf(root) === undefined;
+  return root.generation > 0 && generationIdOf(root) === undefined;
 }
 
 export function newGenerationId(): SetGenerationId {

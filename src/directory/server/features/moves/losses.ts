@@ -3,7 +3,6 @@
  * refusal of a re-onboarding that would pass the newest one over.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { durationToText } from "../../../../common/base/text/duration-text.ts";
@@ -66,7 +65,6 @@ export function refusePassedCopy(
   items: readonly api.GrantItem[],
 ): api.Refusal | undefined {
   const { shard } = source;
-  if (shard.version < DURABILITY_VERSION) return undefined;
   for (const { nodeId, rangeId } of items) {
     const record = shard.rangesById.get(rangeId)?.record;
     if (record === undefined || record.owner !== undefined) continue;
@@ -85,12 +83,12 @@ export function refusePassedCopy(
   return undefined;
 }
 
-/** undefined: the check-in has none, or the shard cannot store them yet. */
+/** undefined: the check-in has none. */
 export function oldCopiesNoteOf(
   { root }: ViewSource,
   { outdatedCopies = [], owner }: api.CheckInRequest,
 ): NoteOldCopies | undefined {
-  if (outdatedCopies.length === 0 || root.version < DURABILITY_VERSION) return undefined;
+  if (outdatedCopies.length === 0) return undefined;
   const copies = outdatedCopies.flatMap(({ epoch, keyspace, span }) => {
     const keyspaceId = root.keyspaceIds.get(keyspace);
     return keyspaceId === undefined ? [] : { keyspaceId, ...span, epoch };

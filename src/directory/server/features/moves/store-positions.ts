@@ -2,14 +2,11 @@
  * The positions of the storage nodes' stores (law 57): logging one, and telling a starting node.
  */
 
-import { ROOT_GROUP } from "../../../../common/base/brands.ts";
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { storePositionsOf } from "../../../machine/root/registry/store-positions.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import { askRoot } from "../../calls/group-calls.ts";
-import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Handler } from "../serving.ts";
 
 const PAUSE_MS = 5_000;
@@ -19,8 +16,6 @@ const PAUSE_MS_PER_NODE = 20;
 export const logStorePosition: Handler<"logStorePosition"> = async (groups, request, context) => {
   const { isFinal, owner, position } = request;
   const pauseMs = Math.max(PAUSE_MS, PAUSE_MS_PER_NODE * storePositionsOf(groups.rootState).size);
-  if (groups.rootState.version < DURABILITY_VERSION)
-    return ok({ header: headerOf(groups, ROOT_GROUP), isLogged: false, pauseMs });
   const command = { kind: "logStorePosition", ...owner, position, isFinal } as const;
   const answered = await askRoot(groups, { command }, context);
   return answered.ok ? ok({ header: answered.value.header, isLogged: true, pauseMs }) : answered;

@@ -32,23 +32,20 @@ const FLUSHES = list(
   }),
 );
 
-/** The ranges that stay with their owners. A server before 0.7.0 cannot be asked for either. */
-export const KEPT_RANGES: ShardQuery<object, readonly NodeFlush[]> = {
-  ...shardQuery<object, readonly NodeFlush[]>("KeptRanges", struct({}), FLUSHES, (source) =>
-    [...(source.readiness?.processes.keys() ?? [])]
-      .flatMap((nodeId) => reportedBy(source, nodeId))
-      .filter(({ isGivenUp }) => !isGivenUp)
-      .slice(0, ITEMS_MAX),
-  ),
-  ifUnknown: [],
-};
+/** The ranges that stay with their owners. */
+export const KEPT_RANGES: ShardQuery<object, readonly NodeFlush[]> = shardQuery<
+  object,
+  readonly NodeFlush[]
+>("KeptRanges", struct({}), FLUSHES, (source) =>
+  [...(source.readiness?.processes.keys() ?? [])]
+    .flatMap((nodeId) => reportedBy(source, nodeId))
+    .filter(({ isGivenUp }) => !isGivenUp)
+    .slice(0, ITEMS_MAX),
+);
 
-const NODE_FLUSHES: ShardQuery<string, readonly NodeFlush[]> = {
-  ...preferLeader(
-    shardQuery<string, readonly NodeFlush[]>("NodeFlushes", text, FLUSHES, reportedBy),
-  ),
-  ifUnknown: [],
-};
+const NODE_FLUSHES: ShardQuery<string, readonly NodeFlush[]> = preferLeader(
+  shardQuery<string, readonly NodeFlush[]>("NodeFlushes", text, FLUSHES, reportedBy),
+);
 
 function reportedBy({ nowMs, readiness }: ViewSource, nodeId: string): NodeFlush[] {
   const { atMs = nowMs, failedFlushes = [] } = readiness?.processes.get(nodeId)?.lastReport ?? {};

@@ -2,7 +2,6 @@
  * Registering a storage node, and changing what the registry says about it.
  */
 
-import { DURABILITY_VERSION } from "../../../../common/base/cluster-version.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
@@ -101,7 +100,7 @@ async function submitRegistration(
     member: member || undefined,
     exclusiveAddress: isExclusive || undefined,
     keyRules: keyRules.value,
-    keepsState: (keepsState && groups.rootState.version >= DURABILITY_VERSION) || undefined,
+    keepsState: keepsState || undefined,
   };
   const answered = await askRoot(groups, { requestId, command }, context);
   return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));

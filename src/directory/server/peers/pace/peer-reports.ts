@@ -1,6 +1,6 @@
 /**
  * What servers tell each other of their delays, and the latest answers. The probe that asks also
- * measures the round trip, even to a server of a release that does not know the question.
+ * measures the round trip.
  */
 
 import type { ServerId } from "../../../../common/base/brands.ts";

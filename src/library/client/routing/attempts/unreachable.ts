@@ -5,7 +5,6 @@
  * tell which side is cut off.
  */
 
-import type { GroupId } from "../../../../common/base/brands.ts";
 import { LINKS_MAX } from "../../../../common/wire/limits.ts";
 import type { Link, Suspect } from "../../../../common/wire/api.ts";
 import { LINK_REPORT_MS } from "../../../../common/wire/rpcs/cluster/problems.ts";
@@ -31,7 +30,6 @@ export interface ProxyFacts {
 }
 
 export interface Failure {
-  readonly group: GroupId;
   readonly address: string;
   /** undefined: a request has had no answer, which a slow handler would explain too. */
   readonly why?: string | undefined;
@@ -143,9 +141,8 @@ export class UnreachableOwners {
       await this.#report(links);
     } catch (error) {
       this.isCutOff = false;
-      if (!(error instanceof CoordinationError) || error.reason !== "INVALID") return;
-      this.#suspects = [];
-      await Promise.allSettled(links.map((link) => this.#reportAlone(link, asked)));
+      // A report that is rejected as such would be rejected in every round.
+      if (error instanceof CoordinationError && error.reason === "INVALID") this.#suspects = [];
     }
   }
 
@@ -177,19 +174,6 @@ export class UnreachableOwners {
     if (!answer.isLeader) answer = await client.directory.reportLinks(report, { signal });
     this.isCutOff = answer.isCutOff;
     this.#suspects = answer.suspects;
-  }
-
-  /** For a cluster below version 8, whose reports have no sender. */
-  async #reportAlone(
-    { address, nodeId, why }: Link,
-    doubts: ReadonlyMap<string, Partial<Doubt>>,
-  ): Promise<void> {
-    const { client, closed: signal } = this.#known.world;
-    const group = doubts.get(nodeId)?.group;
-    if (why === undefined || group === undefined) return;
-    const report = { group, nodeId, address, why };
-    const { isLeader } = await client.directory.reportUnreachable(report, { signal });
-    if (!isLeader) await client.directory.reportUnreachable(report, { signal });
   }
 }
 

@@ -1,6 +1,6 @@
 // Law 57 in the shard: old copies that an accepted loss falls back on, and ranges that go back.
 import { expect, test } from "vitest";
-import { DURABILITY_VERSION } from "../../../../../src/common/base/cluster-version.ts";
+import { DURABILITY_VERSION } from "../../../../../src/directory/machine/common/versions.ts";
 import { Prng } from "../../../../../src/common/base/prng.ts";
 import { ShardMachine } from "../../../../../src/directory/machine/shard/machine.ts";
 import { there } from "../../../../kit/there.ts";
