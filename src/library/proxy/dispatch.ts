@@ -4,7 +4,6 @@
  * may be sent again.
  */
 
-import type { Bytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import { defer } from "../client/grpc/event-loop.ts";
@@ -20,13 +19,15 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { claimToHeaders } from "../request/claim.ts";
 import { toError } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
-import { TIMEOUT_HEADER } from "../http/answer.ts";
+import { isReadMethod, TIMEOUT_HEADER } from "../http/answer.ts";
 import { CHOSEN_HEADER } from "../http/caller.ts";
 import { endpointOf } from "../http-client/endpoint.ts";
 import { unanswered } from "../http/fetch.ts";
 import type { Senders } from "../http/senders.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes/routes.ts";
 import { type Call, MOVED } from "./caller/call.ts";
+import { EarlierWrites, type Write } from "./caller/earlier-writes.ts";
+import { describeFirstHop, FIRST_HOP_HEADER } from "./caller/first-hop.ts";
 import { LARGE_RESPONSE, REPEAT_HEADER, requestHeaders } from "./headers.ts";
 import { NodeUpstreamRequest } from "./node-upstream-request.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
@@ -43,10 +44,7 @@ type Sent = Result<undefined, Refusal | Signal>;
 /** An upstream request that an owner has accepted. */
 type Accepted = { readonly outcome: Promise<Sent> };
 
-export interface Errand {
-  readonly call: Call;
-  readonly key: Bytes;
-  readonly operationId: string;
+export interface Errand extends Write {
   /** What the caller has stated, or 0. */
   readonly operationAgeMs: number;
 }
@@ -62,6 +60,7 @@ export class Dispatcher {
   readonly #options: ShardingOptions;
   readonly #owner: Owner | undefined;
   readonly #senders: Senders;
+  readonly #earlier: EarlierWrites;
   #routes: Routes | undefined;
   #reopenAtMs = -Infinity;
   /** The keyspace has state. A gateway learns that with its first map. */
@@ -70,6 +69,7 @@ export class Dispatcher {
   constructor(host: Host, options: ShardingOptions, owner: Owner | undefined, senders: Senders) {
     this.#senders = senders;
     this.#host = host;
+    this.#earlier = new EarlierWrites(host.clock);
     this.#options = options;
     this.#owner = owner;
     this.#hasReceipts = owner?.service.hasState === true;
@@ -101,15 +101,21 @@ export class Dispatcher {
   }
 
   /** Resolves when the response has begun, or with the reason why there is none. */
-  async deliver(errand: Errand): Promise<Refusal | undefined> {
-    const { call, key, operationAgeMs, operationId } = errand;
+  deliver(given: Omit<Errand, "firstSentMs">): Promise<Refusal | undefined> {
+    const errand = { ...given, firstSentMs: this.#host.clock.nowMs() - given.operationAgeMs };
+    if (isReadMethod(errand.call.method)) return this.#deliver(errand);
+    return this.#earlier.follow(errand, () => this.#deliver(errand));
+  }
+
+  async #deliver(errand: Errand): Promise<Refusal | undefined> {
+    const { call, firstSentMs, key, operationId } = errand;
     const { deadlineMs = DEADLINE_MS, keyspace, maxWaiting = WAITING_MAX } = this.#options;
     const { clock, timers } = this.#host;
     call.hasReceipts = this.#hasReceipts;
     const id = { clientId: operationId, sequence: 0 };
-    const firstSentMs = clock.nowMs() - operationAgeMs;
     const route = this.#routes?.peek(key);
     if (this.#owner !== undefined && route?.nodeId === this.#owner.nodeId) {
+      const operationAgeMs = Math.max(errand.operationAgeMs, this.#ageOfEarlier(errand));
       const claim = { keyspace, key, epoch: route.epoch, operationId, operationAgeMs };
       call.noteEpoch(route.epoch);
       // A call waits only in the loop below, where the deadline and `maxWaiting` apply.
@@ -121,7 +127,7 @@ export class Dispatcher {
       if ((this.waiting.get(ownerId) ?? 0) >= maxWaiting) {
         return localRefusal("OVERLOADED", `${maxWaiting} requests are waiting for the key's owner`);
       }
-      if (call.mayHaveRun || call.hasMetEarlier || operationAgeMs > 0)
+      if (call.mayHaveRun || call.hasMetEarlier || errand.operationAgeMs > 0)
         noteUncertain(id, clock, firstSentMs);
       const endMs = clock.nowMs() + restMs;
       let accepted: Accepted | undefined;
@@ -161,10 +167,11 @@ export class Dispatcher {
   }
 
   async #findOwner(
-    { call, key, operationAgeMs }: Errand,
+    errand: Errand,
     operationId: OperationId,
     endMs: number,
   ): Promise<Accepted | undefined> {
+    const { call, key, operationAgeMs } = errand;
     const deadlineMs = Math.max(1, Math.floor(endMs - this.#host.clock.nowMs()));
     const limits = { attemptMs: ATTEMPT_MS, deadlineMs, operationId, signal: call.signal };
     // The route cache counts every attempt that it abandons as uncertain. The call knows better.
@@ -174,11 +181,21 @@ export class Dispatcher {
       to: Target,
       control?: AttemptControl,
     ): Promise<Result<Accepted, Refusal | Signal>> => {
-      const isWrongAge = to.claim.operationAgeMs !== undefined && isFirstRun();
-      const exact = isWrongAge ? { ...to, claim: { ...to.claim, operationAgeMs: undefined } } : to;
+      const earlierMs = this.#ageOfEarlier(errand);
+      const ownMs = isFirstRun() ? 0 : (to.claim.operationAgeMs ?? 0);
+      const ageMs = Math.max(ownMs, earlierMs) || undefined;
+      const isExact = ageMs === to.claim.operationAgeMs;
+      const exact = isExact ? to : { ...to, claim: { ...to.claim, operationAgeMs: ageMs } };
       return this.#attempt(call, exact, control);
     };
     return (await this.#routes?.withOwner(key, send, limits))?.value;
+  }
+
+  /** It is asked before each attempt, because the earlier call may fail while this one waits. */
+  #ageOfEarlier(errand: Errand): number {
+    const ageMs = this.#earlier.ageOf(errand);
+    errand.call.hasMetEarlier ||= ageMs > 0;
+    return ageMs;
   }
 
   #attempt(
@@ -223,6 +240,8 @@ export class Dispatcher {
     });
     if (call.isIdChosen) added[CHOSEN_HEADER] = "1";
     Object.assign(added, this.#senders.headersFor(claim, call));
+    const firstHop = describeFirstHop(this.#senders.proofs, claim, call.request);
+    if (firstHop !== undefined) added[FIRST_HOP_HEADER] = firstHop;
     if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);
     const endpoint = endpointOf(address, nodeId);

@@ -17,6 +17,7 @@ import type { Host } from "../host/host.ts";
 import { callerOf, CHOSEN_HEADER } from "../http/caller.ts";
 import { Senders } from "../http/senders.ts";
 import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
+import { provenFirstHop } from "./caller/first-hop.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
 import { isEventSource, REPEAT_HEADER } from "./headers.ts";
@@ -29,7 +30,7 @@ import {
   type ShardingOptions,
 } from "./options.ts";
 import { isPreflight } from "./preflight.ts";
-import { presentRequest, sentHeaders } from "./service/app-request.ts";
+import { presentRequest, restoreSocket, sentHeaders } from "./service/app-request.ts";
 import type { Owner } from "./service/owner.ts";
 import { isWebSocket } from "./upgrade.ts";
 import { isName } from "../../common/wire/limits.ts";
@@ -130,6 +131,7 @@ export class Front {
   }
 
   take(incoming: Incoming, key: ReadKey): void {
+    if (incoming.request.cadastre === undefined) restoreSocket(incoming.request);
     const call = this.calls.open(incoming);
     if (this.calls.turnsAway(call)) return;
     this.#answer(call, key).catch((error: unknown) => {
@@ -235,6 +237,11 @@ export class Front {
       const sender = await this.#senders.of(call.request, claim, sent);
       if (!sender.ok) return sender;
       call.caller = callerOf(call.request, claim.operationId ?? "", sender.value);
+    }
+    if (call.from === "proxy") {
+      const firstHop = await provenFirstHop(this.#senders.proofs, claim, sent);
+      if (!firstHop.ok) return firstHop;
+      call.firstHop = firstHop.value;
     }
     return owner.serve(call, claim);
   }

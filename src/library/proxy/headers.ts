@@ -11,6 +11,7 @@ import type { ResponseHead } from "../http-client/response-head.ts";
 import { ANSWERED_HEADER, UNCOMMITTED_HEADER } from "../http/response.ts";
 import type { RequestContext } from "../request/context.ts";
 import { digestOf } from "../request/operation.ts";
+import type { FirstHop } from "./caller/first-hop.ts";
 
 export type AddedHeaders = Readonly<Record<string, string>>;
 
@@ -85,6 +86,7 @@ export function requestHeaders(
   request: IncomingMessage,
   added: AddedHeaders,
   isWebSocket: boolean,
+  firstHop?: FirstHop,
 ): string[] {
   const { headers, method, socket } = request;
   const isDropped = (name: string): boolean =>
@@ -94,7 +96,8 @@ export function requestHeaders(
     Object.hasOwn(added, name);
   const list = copy(request, ["Host", headers.host ?? "localhost"], isDropped);
   for (const name in added) list.push(name, added[name] ?? "");
-  const [earlier, caller = "unknown"] = [headers["x-forwarded-for"], socket.remoteAddress];
+  const earlier = firstHop === undefined ? headers["x-forwarded-for"] : firstHop.forwardedFor;
+  const caller = (firstHop?.connection ?? socket).remoteAddress ?? "unknown";
   list.push("X-Forwarded-For", earlier === undefined ? caller : `${String(earlier)}, ${caller}`);
   if (headers["x-forwarded-proto"] === undefined) {
     list.push("X-Forwarded-Proto", "encrypted" in socket ? "https" : "http");

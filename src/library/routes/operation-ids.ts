@@ -9,10 +9,8 @@ import type { Clock } from "../client/ports.ts";
 import { ageOf, mayHaveRun, noteUncertain } from "../client/routing/attempts/age.ts";
 import { RouteError } from "../client/routing/route-error.ts";
 import type { OperationId } from "../client/routing/types.ts";
-import { digestOf } from "../request/operation.ts";
 import { isWithdrawable, type RunningHandler } from "../request/running-handler.ts";
-
-const UNRESOLVED_MAX = 100_000;
+import { UnknownOutcomes } from "./unknown-outcomes.ts";
 
 export interface CallTarget {
   readonly key: Bytes;
@@ -32,15 +30,13 @@ export interface Naming {
 export class OperationIds {
   readonly #keyspace: string;
   readonly #clock: Clock;
-  /**
-   * The calls under a string id that have ended with an unknown outcome, oldest first. The caller's
-   * retry with that string is a repeat, and must state its age.
-   */
-  readonly #unresolved = new Map<string, OperationId>();
+  /** Of calls under a string id. The caller's retry with that string is a repeat. */
+  readonly #unknown: UnknownOutcomes;
 
   constructor(keyspace: string, clock: Clock) {
     this.#keyspace = keyspace;
     this.#clock = clock;
+    this.#unknown = new UnknownOutcomes(clock);
   }
 
   /** `parent` is set for a write that a handler has started. undefined: any new id will do. */
@@ -56,11 +52,11 @@ export class OperationIds {
     if (typeof given !== "string") {
       return { operationId: this.#aged(given, ageMs), isFirstTry: false, run: (start) => start() };
     }
-    const nameOf = (): string => digestOf(`${given} ${target}`);
-    const earlier = this.#unresolved.size === 0 ? undefined : this.#unresolved.get(nameOf());
-    const operationId = this.#aged(earlier ?? { clientId: given, sequence: 0 }, ageMs);
+    const name = `${given} ${target}`;
+    const knownAgeMs = Math.max(ageMs, this.#unknown.ageOf(name));
+    const operationId = this.#aged({ clientId: given, sequence: 0 }, knownAgeMs);
     const onFailure = (error: unknown): never => {
-      if (ageOf(operationId) > 0) this.#remember(nameOf(), operationId);
+      if (ageOf(operationId) > 0) this.#unknown.remember(name, ageOf(operationId));
       throw error;
     };
     return { operationId, isFirstTry: false, run: (start) => start().catch(onFailure) };
@@ -103,12 +99,5 @@ export class OperationIds {
   #aged(id: OperationId, ageMs: number): OperationId {
     if (ageMs > 0) noteUncertain(id, this.#clock, this.#clock.nowMs() - ageMs);
     return id;
-  }
-
-  #remember(name: string, id: OperationId): void {
-    this.#unresolved.set(name, id);
-    if (this.#unresolved.size <= UNRESOLVED_MAX) return;
-    const [oldest = name] = this.#unresolved.keys();
-    this.#unresolved.delete(oldest);
   }
 }

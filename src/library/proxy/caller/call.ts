@@ -13,6 +13,7 @@ import { certificateOf } from "../../http/caller.ts";
 import { ANSWERED_HEADER } from "../../http/response.ts";
 import { isIdempotentMethod } from "../../node/repeats.ts";
 import { hasBody, OWNER_HEADER } from "../headers.ts";
+import type { FirstHop } from "./first-hop.ts";
 import { ReplayBody, type ReplayBudget } from "./replay-body.ts";
 import { Reply } from "./reply.ts";
 
@@ -67,13 +68,17 @@ export class Call {
   hasReceipts = false;
   /** Who sent the request, if it has a key and `isOperation` (http/caller.ts). */
   caller: string | undefined;
-  /** Another request with the same operation id was running, so the operation may take effect. */
+  /** Where the caller has connected, if the proxy that has forwarded the request proves it. */
+  firstHop: FirstHop | undefined;
+  /** Another request with the same operation id is running or may have run. */
   hasMetEarlier = false;
   /** The node that the present upstream request goes to, if the request has a key. */
   ownerId: string | undefined;
   upstream: OpenUpstream | undefined;
   /** Called when the present upstream request ends. */
   afterUpstream: (() => void) | undefined;
+  /** Called when `isClosed` is set. */
+  onClosed: (() => void) | undefined;
   /** The caller has been sent status 101. */
   isUpgraded = false;
   /** The response has ended, or the caller has disconnected. */
@@ -210,6 +215,7 @@ export class Call {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+    this.onClosed?.();
     if (this.upstream === undefined) this.#end();
     else this.upstream.onCallerGone();
     this.#hopeless?.abort();

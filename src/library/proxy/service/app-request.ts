@@ -1,10 +1,12 @@
 /**
  * Rewrites a request for the application in this process, so that it sees the same headers of ours
- * as a service behind a sidecar does, and none that a caller has sent.
+ * as a service behind a sidecar does, and none that a caller has sent. A forwarded request gets the
+ * connection on which its caller has reached the first proxy.
  */
 
 import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { Timers } from "../../client/ports.ts";
 import { isBoundToBody, isReadMethod } from "../../http/answer.ts";
 import { STREAM_HEADER } from "../../http/response.ts";
@@ -13,20 +15,29 @@ import type { RequestContext } from "../../request/context.ts";
 import { digestOf, digestOfParts } from "../../request/operation.ts";
 import { RunningHandler } from "../../request/running-handler.ts";
 import type { Call } from "../caller/call.ts";
+import { type FirstHop, UNKNOWN_HOP, viewOf } from "../caller/first-hop.ts";
 import { contextHeaders, OUR_HEADER, pairsOf } from "../headers.ts";
 
 const removed = new WeakMap<IncomingMessage, IncomingHttpHeaders>();
+const realSockets = new WeakMap<IncomingMessage, Socket>();
 
 /** The headers as they came, also for a middleware that follows one of another keyspace. */
 export function sentHeaders(request: IncomingMessage): IncomingHttpHeaders {
   return removed.get(request) ?? request.headers;
 }
 
+/** For a middleware that follows one of another keyspace, which may have hidden the connection. */
+export function restoreSocket(request: IncomingMessage): void {
+  if (removed.has(request)) request.socket = realSockets.get(request) ?? request.socket;
+}
+
 export function presentRequest(
   request: IncomingMessage,
   context: RequestContext | undefined,
+  firstHop?: FirstHop,
 ): void {
   const { headers } = request;
+  const isForwarded = "cadastre-hops" in sentHeaders(request);
   // The requests of Fastify's `inject` lack this view.
   const headersDistinct = request.headersDistinct ?? {};
   // A handler of `node.http` behind the middleware must learn that `routes.fetch` wants a stream.
@@ -42,6 +53,7 @@ export function presentRequest(
       delete headersDistinct[name];
     }
   }
+  if (isForwarded) presentConnection(request, firstHop ?? UNKNOWN_HOP);
   if (context === undefined) return;
   request.cadastre = context;
   for (const [name, value] of Object.entries(contextHeaders(context))) {
@@ -49,6 +61,26 @@ export function presentRequest(
     headers[name] = value;
     headersDistinct[name] = [value];
   }
+}
+
+/** Frameworks read the address from the socket, or from X-Forwarded-For if they trust that one. */
+function presentConnection(request: IncomingMessage, { connection, forwardedFor }: FirstHop): void {
+  const real = realSockets.get(request) ?? request.socket;
+  realSockets.set(request, real);
+  const view = viewOf(real, connection);
+  // `client` is Node's old name for the socket, by which applications still ask for a certificate.
+  Object.assign(request, { socket: view, client: view });
+  const { headers } = request;
+  const headersDistinct = request.headersDistinct ?? {};
+  request.rawHeaders = pairsOf(request.rawHeaders)
+    .filter(([name]) => name.toLowerCase() !== "x-forwarded-for")
+    .flat();
+  delete headers["x-forwarded-for"];
+  delete headersDistinct["x-forwarded-for"];
+  if (forwardedFor === undefined) return;
+  request.rawHeaders.push("X-Forwarded-For", forwardedFor);
+  headers["x-forwarded-for"] = forwardedFor;
+  headersDistinct["x-forwarded-for"] = [forwardedFor];
 }
 
 /**

@@ -45,7 +45,7 @@ export function applicationService(
       const { body, next, request } = call;
       call.next = undefined;
       body?.forget();
-      presentRequest(request, options.admitted?.contexts[0]);
+      presentRequest(request, options.admitted?.contexts[0], call.firstHop);
       const { admitted } = options;
       const handler =
         admitted && call.socket === undefined ? startHandler(call, admitted, timers) : undefined;

@@ -67,7 +67,8 @@ export function upstreamSender(
     );
     const send = (request: ServiceRequest, added?: AddedHeaders): ServiceRequest => {
       const isWebSocket = call.socket !== undefined;
-      const headers = requestHeaders(call.request, Object.assign(ours, added), isWebSocket);
+      const all = Object.assign(ours, added);
+      const headers = requestHeaders(call.request, all, isWebSocket, call.firstHop);
       return request.send(pool, endpoint, headers);
     };
     const options = {

@@ -201,7 +201,7 @@ describe.each(FACES)("%s", (face) => {
     const world = await realWorld();
     await world.cadastre.ensureKeyspace("disk");
     const node = await world.join("a", { keyspaces: ["disk"], dataDir: "a" });
-    const options = { ...OPTIONS, upstream: "127.0.0.1:1" };
+    const options = { ...OPTIONS, upstream: "127.0.0.1:1", memory: "keep" } as const;
     expect(() => node[face](options)).toThrow(/does not serve/);
     expect(() => node[face]({ ...options, keyspace: "disk" })).toThrow(/local data/);
   });
