@@ -7,7 +7,7 @@ import { EventEmitter } from "node:events";
 import type { IncomingMessage, RequestListener } from "node:http";
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
-import { localError } from "../client/errors.ts";
+import { localError, localRefusal } from "../client/errors.ts";
 import { type Key, keyToBytes } from "../../common/base/key.ts";
 import type { Result } from "../../common/base/result.ts";
 import { optionCheck } from "../../common/base/text/unknown-options.ts";
@@ -122,7 +122,12 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
       parts.life.ranges.add(alarms);
       this.#state = { states, alarms, mover: moving.mover, timers: host.timers };
     }
-    this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
+    const isStopping = (): boolean => this.#stopping !== undefined;
+    const fail = (error: Error): void => {
+      this.#failure ??= error;
+      void this.leave();
+    };
+    this.#fronts = new NodeFronts({ ...parts, operations, path, isStopping, fail, warn });
     parts.life.ranges.add(misplacedRangeWarner(parts, warn));
     StorageNode.reportListenersOf(this, this);
     onFirstListener(this, "acquired", () => parts.life.ranges.onListenerAdded());
@@ -391,6 +396,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
     if (reason !== undefined) {
       this.#failure = localError(reason, `storage node ${this.id} stopped: ${message}`);
     }
+    if (reason === "STALE_INCARNATION") this.#fronts.onDisplaced(localRefusal(reason, message));
     this.#afterSeatStops?.();
     queueMicrotask(() => void this.abandon());
   }

@@ -10,6 +10,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
+import { limited } from "../client/wait.ts";
+import { DEADLINE_MS } from "../routes/routes.ts";
 import type { Refusal, Suspect } from "../../common/wire/api.ts";
 import { ageIn, checkClaim, headersToClaim } from "../request/claim.ts";
 import { checkLimits } from "../request/errors.ts";
@@ -21,6 +23,7 @@ import { provenFirstHop } from "./caller/first-hop.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
 import { isEventSource, REPEAT_HEADER } from "./headers.ts";
+import type { KeyRuleClaim } from "./key-claim.ts";
 import { mayBeUnder } from "../request/key/path.ts";
 import { keyReader, type KeyReader } from "../request/key/reader.ts";
 import {
@@ -28,6 +31,7 @@ import {
   type ProxyStats,
   REPLAY_BYTES_MAX,
   type ShardingOptions,
+  WAITING_MAX,
 } from "./options.ts";
 import { isPreflight } from "./preflight.ts";
 import { presentRequest, restoreSocket, sentHeaders } from "./service/app-request.ts";
@@ -50,6 +54,8 @@ export interface FrontParts {
   readonly host: Host;
   /** A gateway has none. */
   readonly owner?: Owner | undefined;
+  /** A gateway has none, because the owner checks every key that it reads. */
+  readonly claim?: KeyRuleClaim | undefined;
   readonly warn: (error: unknown) => void;
 }
 
@@ -59,12 +65,18 @@ export class Front {
   isProcessReady: () => boolean = () => true;
   readonly warn: FrontParts["warn"];
   readonly #owner: Owner | undefined;
+  readonly #claim: KeyRuleClaim | undefined;
+  readonly #timers: Host["timers"];
+  readonly #deadlineMs: number;
+  readonly #maxWaiting: number;
   readonly #keyspace: string;
   readonly #readKey: KeyReader;
   readonly #isPrivate: ((url: string) => boolean) | undefined;
   readonly #dispatcher: Dispatcher;
   readonly #senders: Senders;
   readonly #totals = { local: 0, forwarded: 0, keyless: 0, repeated: 0, unknown: 0, refused: 0 };
+  /** The requests that wait for the claim of the key rules. */
+  #heldCount = 0;
 
   constructor(parts: FrontParts, options: ShardingOptions & Pick<ProxyOptions, "privatePath">) {
     const {
@@ -79,6 +91,10 @@ export class Front {
     checkLimits({ deadlineMs, maxReplayBytes, maxWaiting });
     this.warn = parts.warn;
     this.#owner = parts.owner;
+    this.#claim = parts.claim;
+    this.#timers = parts.host.timers;
+    this.#deadlineMs = deadlineMs ?? DEADLINE_MS;
+    this.#maxWaiting = maxWaiting ?? WAITING_MAX;
     this.#keyspace = keyspace;
     this.#readKey = keyReader(options.key);
     this.#isPrivate = privatePath === undefined ? undefined : mayBeUnder(privatePath);
@@ -86,7 +102,7 @@ export class Front {
     this.#senders = new Senders(parts.host);
     this.#dispatcher = new Dispatcher(parts.host, options, parts.owner, this.#senders);
     this.#dispatcher.isReady = () =>
-      !this.calls.isDraining && !this.#isCutOff && this.isProcessReady();
+      this.isCleared && !this.calls.isDraining && !this.#isCutOff && this.isProcessReady();
   }
 
   /** Tries the owners that others cannot reach, and tells the cluster. */
@@ -96,6 +112,43 @@ export class Front {
 
   get #isCutOff(): boolean {
     return this.#dispatcher.unreachable?.isCutOff === true;
+  }
+
+  /** Until this holds, every request must go to `hold`. */
+  get isCleared(): boolean {
+    return this.#claim?.isCleared !== false;
+  }
+
+  /**
+   * Calls `proceed` once the cluster has accepted the key rules. Otherwise it refuses the request,
+   * which `incoming` gives it only then, because an upgrade's response takes its socket over.
+   */
+  hold(request: IncomingMessage, incoming: () => Incoming | undefined, proceed: () => void): void {
+    const mayWait = this.#heldCount < this.#maxWaiting;
+    const decided = mayWait ? this.#claim?.decided : undefined;
+    const resume = (): void => {
+      this.#heldCount--;
+      if (request.socket?.destroyed) return;
+      if (this.isCleared) return proceed();
+      const refused = incoming();
+      if (refused !== undefined) this.#refuseUncleared(this.calls.open(refused));
+    };
+    this.#heldCount++;
+    limited(decided ?? Promise.resolve(), this.#timers, this.#deadlineMs)
+      .then(resume)
+      .catch((error: unknown) => {
+        this.warn(error);
+        request.socket?.destroy();
+      });
+  }
+
+  /** Another proxy takes this for a reason to try again. Outside callers are told no rules. */
+  #refuseUncleared(call: Call): void {
+    const cause =
+      this.#claim?.objection === undefined
+        ? "the cluster has not yet compared this instance's key rules"
+        : "this instance may read keys by another rule than the others, as its log says";
+    this.#refuse(call, localRefusal("TRANSIENT", cause));
   }
 
   keyOf(request: IncomingMessage): ReadKey {
@@ -146,8 +199,11 @@ export class Front {
     return {
       isReady: this.#dispatcher.routes() !== undefined,
       isCutOff: this.#isCutOff,
-      open: all.length,
-      waiting: [...this.#dispatcher.waiting.values()].reduce((sum, count) => sum + count, 0),
+      open: all.length + this.#heldCount,
+      waiting: [...this.#dispatcher.waiting.values()].reduce(
+        (sum, count) => sum + count,
+        this.#heldCount,
+      ),
       streams: all.filter(({ upstream }) => upstream?.isStream).length,
       ...this.#totals,
     };

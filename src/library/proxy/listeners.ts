@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import type { FastifyPluginCallback, FastifyReply } from "fastify";
 import { EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { isReadMethod } from "../http/answer.ts";
+import type { Incoming } from "./caller/call.ts";
 import type { Front } from "./front.ts";
 import type { Middleware, ProxyControls, ProxyListener } from "./options.ts";
 import { responseOn } from "./upgrade.ts";
@@ -39,13 +40,22 @@ export function frontOf(listener: ProxyListener): Front | undefined {
 export function proxyListener(front: Front, onAttach?: (server: Server) => void): ProxyListener {
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
     if (front.calls.isDraining) response.shouldKeepAlive = false;
-    front.take({ request, response }, front.keyOf(request));
+    if (front.isCleared) front.take({ request, response }, front.keyOf(request));
+    else
+      front.hold(
+        request,
+        () => ({ request, response }),
+        () => listener(request, response),
+      );
+  };
+  const onUpgrade = (request: IncomingMessage, socket: Socket, head: Buffer): void => {
+    if (!front.isCleared)
+      return holdUpgrade(front, [request, socket, head], () => onUpgrade(request, socket, head));
+    const response = responseOn(request, socket, head);
+    if (response) front.take({ request, response, socket }, front.keyOf(request));
   };
   const attach = (server: Server): void => {
-    server.on("upgrade", (request, socket, head) => {
-      const response = responseOn(request, socket as Socket, head);
-      if (response) front.take({ request, response, socket }, front.keyOf(request));
-    });
+    server.on("upgrade", (request, socket, head) => onUpgrade(request, socket as Socket, head));
     onAttach?.(server);
   };
   const proxy = Object.assign(listener, controlsOf(front, attach));
@@ -76,6 +86,12 @@ export function middleware(front: Front, onAttach: (server: Server) => void): Mi
       attach(server);
     }
     if (front.calls.isDraining) response.shouldKeepAlive = false;
+    if (!front.isCleared)
+      return front.hold(
+        request,
+        () => ({ request, response }),
+        () => handle(request, response, next),
+      );
     const key = front.keyOf(request);
     if (front.letsPass(request, key)) next();
     else front.take({ request, response, next }, key);
@@ -135,12 +151,16 @@ function controlsOf(front: Front, attach: ProxyControls["attach"]): ProxyControl
  */
 function interceptUpgrades(front: Front, server: Server): void {
   const emit = server.emit.bind(server) as (name: string, ...args: unknown[]) => boolean;
-  server.emit = (name: string, ...args: unknown[]): boolean => {
+  const intercept = (name: string, ...args: unknown[]): boolean => {
     if (name !== "upgrade") return emit(name, ...args);
     const [request, socket, head] = args as [IncomingMessage, Socket, Buffer];
     // The requests of Fastify's `injectWS` lack these two.
     request.socket ??= socket;
     request.rawHeaders ??= Object.entries(request.headers).flat().map(String);
+    if (!front.isCleared) {
+      holdUpgrade(front, [request, socket, head], () => intercept(name, ...args));
+      return true;
+    }
     const key = front.keyOf(request);
     if (front.letsPass(request, key)) return emit(name, ...args);
     const response = responseOn(request, socket, head);
@@ -148,6 +168,21 @@ function interceptUpgrades(front: Front, server: Server): void {
     if (response) front.take({ request, response, socket, next }, key);
     return true;
   };
+  server.emit = intercept;
+}
+
+function holdUpgrade(
+  front: Front,
+  [request, socket, head]: [IncomingMessage, Socket, Buffer],
+  proceed: () => void,
+): void {
+  const incoming = (): Incoming | undefined => {
+    const response = responseOn(request, socket, head);
+    return response && { request, response, socket };
+  };
+  // Node has taken its own listener off the socket.
+  socket.on("error", () => {});
+  front.hold(request, incoming, proceed);
 }
 
 // The end of a Fastify handler whose caller has left. Fastify answers for an async handler that

@@ -4,9 +4,11 @@
  */
 
 import type { Server } from "node:http";
+import type { Refusal } from "../../common/wire/api.ts";
 import { hasJoined } from "../node/misplaced-ranges.ts";
 import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
+import { type ClaimingNode, KeyRuleClaim } from "./key-claim.ts";
 import { KeyRuleReporter } from "./key-reporter.ts";
 import { attachAtPort, middleware, proxyListener } from "./listeners.ts";
 import type {
@@ -23,16 +25,16 @@ import { upstreamService } from "./service/upstream.ts";
 
 interface Parts
   extends
-    Pick<NodeParts, "host" | "keyspaces" | "life" | "options" | "seat">,
-    Pick<OwnerParts, "operations" | "path"> {
-  readonly warn: (error: unknown) => void;
-}
+    Pick<NodeParts, "host" | "keyspaces" | "life" | "options" | "seat" | "stopped">,
+    ClaimingNode,
+    Pick<OwnerParts, "operations" | "path"> {}
 
 export class NodeFronts {
   readonly #parts: Parts;
   readonly #fronts: Front[] = [];
   readonly #stopAttaching: (() => void)[] = [];
   readonly #reporters = new Map<string, KeyRuleReporter>();
+  readonly #claims = new Map<string, KeyRuleClaim>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -51,6 +53,11 @@ export class NodeFronts {
 
   proxy(options: ProxyOptions): ProxyListener {
     return proxyListener(this.#open(options, upstreamService(options)), this.#onAttach);
+  }
+
+  /** The cluster has put another process in this one's place, which may read keys elsewhere. */
+  onDisplaced(cause: Refusal): void {
+    for (const claim of this.#claims.values()) claim.revoke(cause);
   }
 
   /** Called once the node has stopped. */
@@ -84,10 +91,22 @@ export class NodeFronts {
       { nodeId, serves, operations, path, repeatable, proxyIndex: this.#fronts.length },
       service,
     );
-    const front = new Front({ host, owner, warn }, options);
+    const claim = this.#claimOf(keyspace);
+    const front = new Front({ host, owner, claim, warn }, options);
+    claim.add(options.key);
     this.#fronts.push(front);
     this.#reporterOf(keyspace).add(options.key, front);
     return front;
+  }
+
+  #claimOf(keyspace: string): KeyRuleClaim {
+    const { options, seat } = this.#parts;
+    const owner = { nodeId: options.id, incarnation: seat.incarnation };
+    const claim =
+      this.#claims.get(keyspace) ??
+      new KeyRuleClaim({ ...this.#parts, owner, keyspace, registered: options.key });
+    this.#claims.set(keyspace, claim);
+    return claim;
   }
 
   #reporterOf(keyspace: string): KeyRuleReporter {

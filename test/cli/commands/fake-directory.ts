@@ -212,6 +212,7 @@ export class FakeDirectory {
         getLoad: noted("getLoad", () => NOT_HERE),
         splitRange: noted("splitRange", () => NOT_HERE),
         mergeRanges: noted("mergeRanges", () => NOT_HERE),
+        claimKeyRules: noted("claimKeyRules", () => NOT_HERE),
         setAddresses: noted("setAddresses", () => NOT_HERE),
         refuseBounds: noted("refuseBounds", () => NOT_HERE),
         updateNode: noted("updateNode", () => NOT_HERE),

@@ -3,8 +3,10 @@
  * (proto/cadastre/v1/ownership.proto; ListNodes is in directory.proto).
  */
 
+import { FLEET_AWARE_VERSION } from "../../base/cluster-version.ts";
 import { described } from "../described.ts";
 import type {
+  ClaimKeyRulesRequest,
   DescribeNodeAnswer,
   DescribeNodeRequest,
   DrainNodeRequest,
@@ -63,6 +65,20 @@ export const setAddresses: Rpc<"ownership", SetAddressesRequest, HeaderAnswer> =
     group: "root",
     onSplit: "byHandler",
     request: described({ addresses: ownAddresses }),
+  },
+);
+
+/** States the key rules of a middleware, which is made after its node has registered. */
+export const claimKeyRules: Rpc<"ownership", ClaimKeyRulesRequest, HeaderAnswer> = unary(
+  "ownership",
+  "ClaimKeyRules",
+  {
+    role: "node",
+    scope: ({ keyspace, owner }) => ({ node: owner.nodeId, keyspaces: [keyspace] }),
+    retry: "idempotent",
+    group: "root",
+    needs: () => [FLEET_AWARE_VERSION, "comparing the key rules of middlewares"],
+    onSplit: "byHandler",
   },
 );
 

@@ -3,7 +3,8 @@
  * removal (laws 13 and 33). Sessions and leases live in the shards.
  */
 
-import type { Incarnation } from "../../../common/base/brands.ts";
+import type { Incarnation, Revision } from "../../../common/base/brands.ts";
+import { FLEET_AWARE_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -25,9 +26,15 @@ import {
 } from "./registry/address-claims.ts";
 import { forgottenNodesOf } from "./registry/forgotten-nodes.ts";
 import {
+  claimBytes,
+  claimedRulesTable,
+  claimGrowth,
+  type ClaimKeyRules,
+  claimsOf,
   keyRulesOf,
   keyRulesTable,
   type KeyRulesTaken,
+  putClaim,
   putKeyRules,
   startingRival,
 } from "./registry/key-rules.ts";
@@ -58,7 +65,7 @@ import { MOVES_VERSION, PLACEMENT_VERSION } from "../common/versions.ts";
 declare module "./commands.ts" {
   interface RootFeatures {
     nodes: {
-      command: RegisterNode | SetAddresses | UpdateNode | DrainNode | RemoveNode;
+      command: RegisterNode | ClaimKeyRules | SetAddresses | UpdateNode | DrainNode | RemoveNode;
       result:
         | NodeRegistered
         | NodeUpdated
@@ -144,6 +151,18 @@ const overridesTable = mapTable({
 export const NODES: RootFeature<"nodes"> = {
   commands: {
     registerNode: { ...REGISTER_NODE_FORMS, apply: registerNode },
+    claimKeyRules: {
+      tag: 223,
+      version: FLEET_AWARE_VERSION,
+      fields: struct({
+        nodeId: text,
+        incarnation,
+        keyspace: text,
+        rules: list(text),
+        checkedRevision: brandedUint<Revision>(),
+      }),
+      apply: claimKeyRules,
+    },
     setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
     updateNode: {
       tag: 20,
@@ -183,6 +202,7 @@ export const NODES: RootFeature<"nodes"> = {
     membersTable,
     claimTimesTable,
     keyRulesTable,
+    claimedRulesTable,
     stateKeepersTable,
   ],
 };
@@ -235,6 +255,23 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   putKeyRules(state, nodeId, keyRules);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
+}
+
+function claimKeyRules(state: RootState, _events: RootEvent[], command: ClaimKeyRules): RootResult {
+  const { incarnation, nodeId, rules } = command;
+  const node = state.nodes.get(nodeId);
+  if (node === undefined) return refuse("nodeNotFound", nodeId);
+  if (node.incarnation !== incarnation) return refuse("nodeRestarted", nodeId);
+  const rival = rules.length === 0 ? undefined : startingRival(state, nodeId, command);
+  if (rival !== undefined) return rival;
+  const growth = claimGrowth(state, command);
+  if (growth > 0 && state.registryBytes + growth > REGISTRY_BYTES_MAX)
+    return refuse("registryFull", nodeId);
+  state.registryBytes += growth;
+  putClaim(state, command);
+  // The node may have no session yet, and counts as starting again so that it can open one.
+  noteClaim(state, node);
+  return { kind: "done" };
 }
 
 function updateNode(state: RootState, _events: RootEvent[], command: UpdateNode): RootResult {
@@ -356,7 +393,12 @@ function removeNode(
 function storedBytes(state: RootState, nodeId: string): number {
   const { keyspaces } = nodeProfile(state, nodeId);
   const labels = state.nodes.get(nodeId)?.labels ?? [];
-  return registrationBytes({ labels, keyspaces, keyRules: keyRulesOf(state).get(nodeId) });
+  const registered = registrationBytes({
+    labels,
+    keyspaces,
+    keyRules: keyRulesOf(state).get(nodeId),
+  });
+  return claimsOf(state, nodeId).reduce((bytes, claim) => bytes + claimBytes(claim), registered);
 }
 
 /** The default is not stored, so that a snapshot at version 1 has no record of version 2. */

@@ -381,6 +381,10 @@ export const SAMPLES: Samples = {
       }),
     },
     closeSession: { request: fc.record({ owner, group }), answer: fc.record({ header }) },
+    claimKeyRules: {
+      request: fc.record({ owner, keyspace: name, rules: list(name) }),
+      answer: fc.record({ header }),
+    },
     setAddresses: {
       request: fc.record({ owner, sequence: whole<number>(1), addresses: list(address, 1) }),
       answer: fc.record({ header }),

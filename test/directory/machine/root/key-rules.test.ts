@@ -6,7 +6,10 @@ import { decode, encode } from "../../../../src/common/base/codec.ts";
 import { ROOT } from "../../../../src/directory/machine/root/features.ts";
 import { checkRoot } from "../../../sim/invariants/root.ts";
 import { RootMachine } from "../../../../src/directory/machine/root/machine.ts";
-import { rivalsOf } from "../../../../src/directory/machine/root/registry/key-rules.ts";
+import {
+  type ClaimKeyRules,
+  rivalsOf,
+} from "../../../../src/directory/machine/root/registry/key-rules.ts";
 import type { RegisterNode } from "../../../../src/directory/machine/root/registry/register-node.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness } from "./harness.ts";
@@ -42,6 +45,46 @@ test("rules count toward the registry's size, and end with their registration", 
   expect(state.registryBytes).toBeGreaterThan(0);
   root.apply({ ...registration("a", "x"), keyRules: undefined });
   root.apply({ kind: "removeNode", nodeId: "b", incarnation: root.node("b").incarnation });
+  expect([state.registryBytes, rivalsOf(state, "c", OTHER)]).toEqual([0, []]);
+});
+
+function claim(root: RootHarness, nodeId: string, rules: string[], checked = 0): ClaimKeyRules {
+  const { incarnation } = root.node(nodeId);
+  const checkedRevision = checked as Revision;
+  return { kind: "claimKeyRules", nodeId, incarnation, keyspace: "k", rules, checkedRevision };
+}
+
+function rootWithoutRules(): RootHarness {
+  const root = rootWith();
+  root.apply({ kind: "raiseVersion", version: 9, serverIds: [1 as ServerId] });
+  for (const id of ["a", "b"]) root.apply({ ...registration(id, ""), keyRules: undefined });
+  return root;
+}
+
+test("of two claims that were checked at the same revision, the first wins", () => {
+  const root = rootWithoutRules();
+  const { revision } = root.machine.state;
+  expect(root.apply(claim(root, "b", ["x"], revision)).result.kind).toBe("done");
+  const taken = { kind: "keyRulesTaken", nodeId: "b", rules: ["x"] };
+  expect(root.apply(claim(root, "a", ["y"], revision)).result).toEqual(taken);
+  expect(root.apply(registration("c", "y", revision)).result).toEqual(taken);
+  expect(root.apply(claim(root, "a", ["x", "y"], revision)).result.kind).toBe("done");
+});
+
+test("a claim outlasts a snapshot, and ends with its process or when it is withdrawn", () => {
+  const root = rootWithoutRules();
+  const { state } = root.machine;
+  const ofA = claim(root, "a", ["x"]);
+  root.apply(ofA);
+  root.apply(claim(root, "b", ["x"]));
+  expect(ROOT.versionOf(ofA)).toBe(9);
+  const copy = new RootMachine();
+  expect(restore(copy, snapshotOf(root.machine)).ok).toBe(true);
+  checkRoot(copy.state);
+  expect(rivalsOf(copy.state, "c", OTHER).map(({ nodeId }) => nodeId)).toEqual(["a", "b"]);
+  root.apply({ ...registration("a", ""), keyRules: undefined });
+  expect(root.apply(ofA).result).toMatchObject({ kind: "refused" });
+  root.apply(claim(root, "b", []));
   expect([state.registryBytes, rivalsOf(state, "c", OTHER)]).toEqual([0, []]);
 });
 

@@ -22,7 +22,7 @@ export interface AddressTaken {
   readonly nodeId: string;
 }
 
-/** By node id: the log time at which it last registered, if it did so with an address. */
+/** By node id, if it has an address: the log time of its last registration or claim of rules. */
 export const claimTimesOf: (state: RootState) => OrderedMap<string, number> = perState(() =>
   stringMap<number>(),
 );
@@ -36,7 +36,10 @@ export const claimTimesTable: Table<RootState> = mapTable({
   loaded: (state, nodeId) => (state.nodes.has(nodeId) ? undefined : "a node is missing"),
 });
 
-export function noteClaim(state: RootState, { addresses, nodeId }: RegisterNode): void {
+export function noteClaim(
+  state: RootState,
+  { addresses, nodeId }: Pick<RegisterNode, "addresses" | "nodeId">,
+): void {
   const isKept = addresses.length > 0 && !hadNoAddressClaims(state);
   if (isKept) claimTimesOf(state).set(nodeId, state.timeMs);
   else claimTimesOf(state).delete(nodeId);

@@ -9,10 +9,12 @@ import type { Owner, Refusal, RegisterRequest } from "../../../../common/wire/ap
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import {
+  claimsOf,
   isArriving,
   keyRulesOf,
   type KeyRulesTaken,
   rivalsOf,
+  statedRevision,
 } from "../../../machine/root/registry/key-rules.ts";
 import type { KeyRuleClaim, KeyRules } from "../../../machine/root/registry/register-node.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
@@ -29,7 +31,7 @@ interface Rival extends KeyRulesTaken {
 }
 
 /** What to add to a registration, unless a rival has a session. Read the root first. */
-export async function claimKeyRules(
+export async function registeredKeyRules(
   groups: Serving,
   { keyRules: rules = [], keyspaces = [], nodeId }: RegisterRequest,
   context: CallContext,
@@ -40,8 +42,19 @@ export async function claimKeyRules(
     const message = "key rules belong to one keyspace; name exactly one in keyspaces";
     return failed(refusal("INVALID", message, { field: "key_rules" }));
   }
+  return await checkRivals(groups, nodeId, { keyspace, rules }, context);
+}
+
+/** Fails if a rival has a session. Read the root first. */
+export async function checkRivals(
+  groups: Serving,
+  nodeId: string,
+  { keyspace, rules }: KeyRules,
+  context: CallContext,
+): Answered<KeyRuleClaim> {
   const { rootState } = groups;
   const claim = { keyspace, rules, checkedRevision: rootState.revision };
+  if (rules.length === 0) return ok(claim);
   const running = await withSession(groups, rivalsOf(rootState, nodeId, claim), context);
   if (!running.ok) return running;
   const staying = running.value.find((one) => !nodeProfile(rootState, one.nodeId).isLeaving);
@@ -70,18 +83,31 @@ export function refuseKeyRules(own: KeyRules, rival: Rival): Refusal {
  */
 export async function refuseDisplaced(
   groups: Serving,
+  owner: Owner,
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const registered = keyRulesOf(groups.rootState).get(owner.nodeId);
+  const claimed = claimsOf(groups.rootState, owner.nodeId);
+  for (const own of registered === undefined ? claimed : [registered, ...claimed]) {
+    const refused = await refuseDisplacedRules(groups, owner, own, context);
+    if (refused !== undefined) return refused;
+  }
+  return undefined;
+}
+
+async function refuseDisplacedRules(
+  groups: Serving,
   { incarnation, nodeId }: Owner,
+  own: KeyRules,
   context: CallContext,
 ): Promise<Refusal | undefined> {
   const { rootState } = groups;
-  const own = keyRulesOf(rootState).get(nodeId);
-  if (own === undefined) return undefined;
   const rivals = rivalsOf(rootState, nodeId, own);
   const running = await withSession(groups, rivals, context);
   if (!running.ok) return running.error;
+  const revisionOf = (id: string): number => statedRevision(groups.rootState, id, own.keyspace);
   const isNewer = (id: string): boolean =>
-    (groups.rootState.nodes.get(id)?.incarnation ?? 0) > incarnation &&
-    isArriving(groups.rootState, id);
+    revisionOf(id) > revisionOf(nodeId) && isArriving(groups.rootState, id);
   const rival = running.value[0] ?? rivals.find((one) => isNewer(one.nodeId));
   if (rival === undefined) return undefined;
   const message =

@@ -23,7 +23,7 @@ import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
 import { refuseNodeWithoutState } from "../keyspaces/key-state.ts";
 import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
-import { claimKeyRules, refuseKeyRules } from "./key-rules.ts";
+import { checkRivals, refuseKeyRules, registeredKeyRules } from "./key-rules.ts";
 import { explainRace, prepareRebinding, refuseRenaming } from "./rebinding.ts";
 
 export const register: Handler<"register"> = async (groups, request, context) => {
@@ -85,7 +85,7 @@ async function submitRegistration(
   const isExclusive = exclusiveAddress === true;
   const taken = isExclusive ? await refuseLiveHolder(groups, stated, context) : undefined;
   if (taken !== undefined) return failed(taken);
-  const keyRules = await claimKeyRules(groups, request, context);
+  const keyRules = await registeredKeyRules(groups, request, context);
   if (!keyRules.ok) return keyRules;
   const known = groups.rootState.nodes.get(stated.nodeId);
   const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
@@ -114,6 +114,19 @@ function provableStart(start: api.ProcessStart | undefined): NodeRecord["start"]
   if (start?.lockSurvivesClose !== true) return undefined;
   return { bootId: start.bootId, lockFile: start.lockFile, startCount: start.startCount };
 }
+
+export const claimKeyRules: Handler<"claimKeyRules"> = async (groups, request, context) => {
+  const { owner } = request;
+  const registered = await readRegistration(groups, owner, context);
+  if (!registered.ok) return registered;
+  const claim = await checkRivals(groups, owner.nodeId, request, context);
+  if (!claim.ok) return claim;
+  const command = { kind: "claimKeyRules", ...owner, ...claim.value } as const;
+  const answered = await askRoot(groups, { command }, context);
+  if (!answered.ok) return answered;
+  const { header, result } = answered.value;
+  return result.kind === "keyRulesTaken" ? failed(refuseKeyRules(request, result)) : ok({ header });
+};
 
 /**
  * The shards come first. So a session that is opened meanwhile never brings from the root what its

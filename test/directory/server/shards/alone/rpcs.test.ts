@@ -166,6 +166,7 @@ const ROWS: readonly Row[] = [
   ["mergeRanges", ({ left, right }) => ({ group, left: expected(left), right: expected(right) })],
   ["splitRange", ({ left }) => ({ group, range: expected(left), splitKey: utf8ToBytes("g") })],
   ["setAddresses", own({ sequence: 1, addresses: ["x:3"] }), ALL],
+  ["claimKeyRules", own({ keyspace: "kv", rules: ["host"] })],
   ["updateNode", { nodeId: "x", capacity: 2 }],
   ["logStorePosition", own({ position: 1, isFinal: false })],
   ["drainNode", { nodeId: "x" }],
