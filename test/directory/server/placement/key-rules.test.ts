@@ -115,8 +115,13 @@ test.each(["leave", "abandon"] as const)("a new rule waits for a node's %s", asy
   expect(await causes()).toEqual([]);
 });
 
-test.each([false, true])("a node that was cut off stops if its rival runs: %s", async (runs) => {
-  const { clients, cluster, nodes, start } = await fleet();
+test.each([
+  ["sidecar", false],
+  ["sidecar", true],
+  ["middleware", false],
+  ["middleware", true],
+])("a %s that was cut off stops if its rival runs: %s", async (kind, runs) => {
+  const { clients, cluster, join, nodes, start } = await fleet();
   let isCut = false;
   const channel = clients.channel.bind(clients);
   const spy = vi.spyOn(clients, "channel").mockImplementation((address) => {
@@ -130,7 +135,9 @@ test.each([false, true])("a node that was cut off stops if its rival runs: %s", 
     };
   });
   const stopped = vi.fn<(error?: Error) => void>();
-  const a = (await start("a", OLD)).on("stopped", stopped);
+  const a = await (kind === "sidecar" ? start("a", OLD) : nodes.run(join("a")));
+  if (kind === "middleware") a.middleware({ keyspace: "kv", memory: "keep", key: OLD });
+  a.on("stopped", stopped);
   await nodes.pass(6_000);
   spy.mockRestore();
   isCut = true;
