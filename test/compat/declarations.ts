@@ -54,6 +54,22 @@ export function edited(
   return new Map([...declarations].map(([file, text]) => [file, edit(text, file)]));
 }
 
+/** What the changelog's "To upgrade" changes in the types: the files, and how to undo it there. */
+const LISTED_BREAKS: readonly (readonly [files: RegExp, today: RegExp, released: string])[] = [
+  [/^common\/wire\/(generated\/messages|rpcs\/(keyspaces|copies))\./, / \| "unknown"/g, ""],
+  [/^library\/proxy\/options\./, /readonly memory:/g, "readonly memory?:"],
+];
+
+/** Today's declarations without the breaks that the changelog lists, so that any other shows. */
+export function withoutListedBreaks(): Declarations {
+  return edited(declarationsOf(TODAY), (text, file) =>
+    LISTED_BREAKS.filter(([files]) => files.test(file)).reduce(
+      (all, [, today, released]) => all.replaceAll(today, released),
+      text,
+    ),
+  );
+}
+
 /** Every word of a build's user docs. A program that follows them uses no other export. */
 export function documentedNames({ root }: Build): ReadonlySet<string> {
   const pages = readdirSync(path.join(root, "docs"), { recursive: true, withFileTypes: true })

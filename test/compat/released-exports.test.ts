@@ -21,6 +21,7 @@ import {
   exportsOf,
   todays,
   typesOf,
+  withoutListedBreaks,
 } from "./declarations.ts";
 
 /** Types that callers write, so they may accept more than they did. Callers read the rest. */
@@ -57,7 +58,7 @@ test("every released entry point exports the values that the docs show", () => {
 test("today's declarations can stand in for the released ones", () => {
   const edits = [onlyPublic, widen, useTodaysParts];
   const old = edits.reduce((all, edit) => edited(all, edit), declarationsOf(released));
-  const today = edited(declarationsOf(TODAY), onlyPublic);
+  const today = edited(withoutListedBreaks(), onlyPublic);
   const lines = entryPoints(released).flatMap((entry) => checksOf(old, entry));
   const wrong = 'const wrong: old_client.Attempt = {} as Omit<today_client.Attempt, "reason">;';
   const program = [...lines, ...requestChecks(SERVICES), wrong];

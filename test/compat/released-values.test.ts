@@ -5,7 +5,7 @@
 // Of a function with overloads, only the last one's arguments are checked strictly.
 import path from "node:path";
 import { expect, test } from "vitest";
-import { LAST_RELEASE, moduleOf, releasedBuild, TODAY } from "../kit/processes/builds.ts";
+import { LAST_RELEASE, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 import { there } from "../kit/there.ts";
 import {
   compile,
@@ -18,6 +18,7 @@ import {
   exportedNames,
   todays,
   typesOf,
+  withoutListedBreaks,
 } from "./declarations.ts";
 
 /** No entry point exports these types. Their values come from the library, and so are today's. */
@@ -51,7 +52,7 @@ const HELPERS = [
 const FLAGS = "--skipLibCheck --exactOptionalPropertyTypes";
 /** A class with its body, or the head of another type. */
 const DECLARATION = /^export (?:declare class (\w+)[^]*?^\}$|(?:interface|type) (\w+))/gm;
-const TODAYS = withAllClassesExported(declarationsOf(TODAY));
+const TODAYS = withAllClassesExported(withoutListedBreaks());
 
 test("whatever a released program can build fits today's types", async () => {
   expect(await errorsOf(TODAYS)).toEqual([]);

@@ -1,5 +1,6 @@
-// An application that uses only what release 0.4.0 had. It runs two nodes with `node.http`, one in
-// memory and one on `cadastre/level`, a client of both, and two instances behind the middleware.
+// An application that follows the docs of the last release, and the steps of the changelog. It runs
+// two nodes with `node.http`, one in memory and one on `cadastre/level`, a client of both, and two
+// instances behind the middleware.
 // It has no timer of its own: the test calls from outside, and decides how long an answer may take.
 "use strict";
 
