@@ -32,6 +32,7 @@ import {
   COUNTERS_DATA_0_4,
   COUNTERS_DATA_0_5,
   COUNTERS_DATA_0_6,
+  COUNTERS_DATA_0_7,
   repeated,
   SOLE,
   throughRoutes,
@@ -49,6 +50,7 @@ const RECORDED = [
   ["0.4.0", COUNTERS_DATA_0_4],
   ["0.5.0", COUNTERS_DATA_0_5],
   ["0.6.0", COUNTERS_DATA_0_6],
+  ["0.7.0", COUNTERS_DATA_0_7],
 ] as const;
 
 async function openNodeDataWith(release: Release, dir: string): Promise<nodeData.NodeData> {

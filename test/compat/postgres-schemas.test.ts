@@ -23,6 +23,7 @@ import { processWarnings } from "../kit/warnings.ts";
 const v4 = moduleOf<typeof today>(await releasedBuild("0.4.0"), "postgres/index.js");
 const v5 = moduleOf<typeof today>(await releasedBuild("0.5.0"), "postgres/index.js");
 const v6 = moduleOf<typeof today>(await releasedBuild("0.6.0"), "postgres/index.js");
+const v7 = moduleOf<typeof today>(await releasedBuild("0.7.0"), "postgres/index.js");
 const OWNER = range("-", 5, { clusterId: "a" });
 const PAY = operation({ ...OWNER, route: "POST /pay?try=1", caller: "outside:ann" });
 const REFUND = { ...PAY, route: "POST /refund" };
@@ -32,6 +33,7 @@ describe.each([
   { release: "0.4.0", released: v4, schema: 2 },
   { release: "0.5.0", released: v5, schema: 3 },
   { release: "0.6.0", released: v6, schema: 3 },
+  { release: "0.7.0", released: v7, schema: 4 },
 ])("with the rows of $release", ({ released, schema }) => {
   async function filled() {
     const old = released.postgresFence(newPool());

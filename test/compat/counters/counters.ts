@@ -22,9 +22,12 @@ export const COUNTERS_DATA_0_4: string = `${COUNTERS_DATA}-0.4.0`;
 export const COUNTERS_DATA_0_5: string = `${COUNTERS_DATA}-0.5.0`;
 /** The same with release 0.6.0, which adds lineages, and has a token of the second form. */
 export const COUNTERS_DATA_0_6: string = `${COUNTERS_DATA}-0.6.0`;
+/** The same with release 0.7.0, which adds a keyspace with state and alarms, and its archive. */
+export const COUNTERS_DATA_0_7: string = `${COUNTERS_DATA}-0.7.0`;
 /** The address is part of the data. On their own ports, these can be tested beside the others. */
 export const BASE_PORT_0_5 = 9_600;
 export const BASE_PORT_0_6 = 9_700;
+export const BASE_PORT_0_7 = 9_500;
 /** A keyspace of counters without replicas. Each node has the only copy of one range. */
 export const SOLE = "sole";
 export const COUNTER_KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `k${at}`);
@@ -47,6 +50,8 @@ export interface Recorded {
   readonly increments: readonly Increment[];
   /** Those of the keyspace `SOLE`. */
   readonly sole?: readonly Increment[];
+  /** Those of the keyspace with state. */
+  readonly visits?: readonly Increment[];
   /** In hex, the last token of a node on `Heartbeat`. */
   readonly token?: string;
 }

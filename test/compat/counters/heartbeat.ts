@@ -14,6 +14,7 @@ const NODE = {
   zone: "",
   labels: {},
   capacity: 0,
+  allKeyspaces: true,
 };
 /** A server gives the first token, registers the node, and then opens its session. */
 const BEATS_TO_JOIN = 4;

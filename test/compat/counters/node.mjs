@@ -1,6 +1,6 @@
 // A storage node with counters, on the library of any build: node.mjs ROOT ENDPOINTS ID PORT DIR [URL]
 // POST increments a key and answers with the count, PUT stores the body, and GET reads. The data is
-// in cadastre/level, or with a URL in PostgreSQL.
+// in cadastre/level, or with a URL in PostgreSQL. visits.ts describes the keyspace with state.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createRequire } from "node:module";
@@ -10,10 +10,31 @@ const [root, endpoints, id, port, dataDir, databaseUrl] = process.argv.slice(2);
 const require = createRequire(`${root}/package.json`);
 const load = (name) => import(pathToFileURL(require.resolve(name)).href);
 
+async function onState({ body, key, state }, { headers, method }) {
+  if ("x-all" in headers) {
+    const { rows } = await state.list();
+    const texts = rows.map(({ name, value }) => [name, String(value)]);
+    return { body: JSON.stringify(Object.fromEntries(texts)) };
+  }
+  let count = Number((await state.get("count")) ?? 0);
+  if (method === "PUT") state.setAlarm(Number(body));
+  if (method === "POST") {
+    state.put("count", String(++count));
+    state.put(`visit/${count} é`, key);
+  }
+  return { body: String(count) };
+}
+
+async function onAlarm({ state }) {
+  state.put("rung", String(Number((await state.get("rung")) ?? 0) + 1));
+}
+
 async function onLevel() {
   const options = { logBytes: Number(process.env.COUNTERS_LOG_BYTES) || undefined };
   const store = await (await load("cadastre/level")).openLevelStore(`${dataDir}/values`, options);
-  const handler = async (context, { method }) => {
+  const handler = async (context, request) => {
+    if (context.keyspace === "visits") return onState(context, request);
+    const { method } = request;
     if (method === "GET") return { body: await store.get(context) };
     if (method === "PUT") return store.put(context, context.body);
     return store.update(context, (old) => {
@@ -49,6 +70,8 @@ const keyspaces = /^0\.[0-6]\./.test(require("./package.json").version) ? undefi
 const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, keyspaces, dataDir, mover });
 node.on("warning", ({ message }) => process.stderr.write(`${message}\n`));
 const listener = node.http(handler);
+// Releases up to 0.6.0 have no alarms.
+if (mover && process.env.COUNTERS_KEEP_ALARMS === undefined) node.alarm?.(onAlarm);
 
 createServer((request, response) => {
   // With this header, the node dies when the write is committed and only its answer is missing.

@@ -27,6 +27,10 @@ export class ReplicatedNodes extends NodeGroup {
     return ranges.map(({ descriptor }) => descriptor);
   }
 
+  async isCopied(keyspace: string): Promise<boolean> {
+    return (await this.ranges(keyspace)).every(isCopied);
+  }
+
   /** Waits until every range has an owner and an in-sync copy on each node. */
   untilCopied(): Promise<void> {
     return this.untilEach("every range has all its copies", isCopied);

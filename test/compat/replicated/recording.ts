@@ -28,7 +28,8 @@ export async function killAndSave(
   // Once the leases have ended, the contents no longer depend on when a test reads them.
   const hasNoSession = async (): Promise<boolean> =>
     (await client.directory.listNodes({})).nodes.every(({ sessionOpen }) => !sessionOpen);
-  await until(hasNoSession, "all sessions have ended", WAIT_MS);
+  // From 0.7.0 on, a shard keeps the leases of a silent fleet for a minute (law 59).
+  await until(hasNoSession, "all sessions have ended", 2 * WAIT_MS);
   await nodes.untilEach("all leases have ended", ({ owner }) => owner === undefined);
   const expected = { directory: await clusterContents(client), ...written };
   const pids = [...cluster.file.servers, cluster.launcher].map(({ pid }) => pid);

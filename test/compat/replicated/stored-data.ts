@@ -26,6 +26,7 @@ import {
   throughRoutes,
 } from "../counters/counters.ts";
 import { HEARTBEAT_NODE_ID, resumeToken } from "../counters/heartbeat.ts";
+import { assertStateWhole, VISITS } from "../counters/visits.ts";
 import { DevCluster } from "../dev-cluster.ts";
 import { toJson } from "../stored-contents.ts";
 import { clusterContents, DATA, type Expected, ONE_SERVER } from "./contents.ts";
@@ -90,6 +91,16 @@ export function testArchive(data: string): void {
     await cluster.must("data import loaded --from", path.join(data, "export"));
     const counters = new Counters(expectedIn<Recorded>(data).increments);
     expect(await counters.faults(throughRoutes(await cadastre.routes("loaded")))).toEqual([]);
+  });
+}
+
+export function testStateArchive(data: string): void {
+  test("an export archive with state loads into a new cluster, and its alarms fire", async () => {
+    const { cadastre, cluster, nodes } = await newCluster();
+    await nodes.start("a");
+    await cadastre.ensureKeyspace(VISITS, { partitions: 2, state: true });
+    await cluster.must(`data import ${VISITS} --from`, path.join(data, "export-state"));
+    await assertStateWhole(await cadastre.routes(VISITS), there(expectedIn<Recorded>(data).visits));
   });
 }
 
@@ -178,7 +189,7 @@ export async function expectEveryIdReplayed({
   data,
   folder,
 }: Opened): Promise<void> {
-  const { increments, sole } = expectedIn<Recorded>(data);
+  const { increments, sole, visits } = expectedIn<Recorded>(data);
   const counters = new Counters(increments);
   const nodes = new ReplicatedNodes(client, cluster.endpoints, folder, counterNode());
   await cluster.must("balancer pause --for 1h");
@@ -188,6 +199,11 @@ export async function expectEveryIdReplayed({
   ]);
   if (sole !== undefined) {
     await expectCounting(new Counters(sole), throughRoutes(await connectTo(cluster).routes(SOLE)));
+  }
+  if (visits !== undefined) {
+    const routes = await connectTo(cluster).routes(VISITS);
+    await assertStateWhole(routes, visits);
+    await expectCounting(new Counters(visits), throughRoutes(routes));
   }
   const send = throughGateway(url);
   for (const id of NODE_IDS) {
