@@ -1,6 +1,6 @@
 // Servers and replicated `cadastre/level` nodes of the last release are upgraded one at a time,
-// while clients of both builds increment counters. The tests are the steps of one upgrade and run
-// in order.
+// while clients of both builds increment counters, with and without state. The tests are the steps
+// of one upgrade and run in order.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
 import * as library from "../../../src/index.ts";
@@ -12,6 +12,7 @@ import {
   type Send,
   throughRoutes,
 } from "../../compat/counters/counters.ts";
+import { VISITS } from "../../compat/counters/visits.ts";
 import {
   CLUSTER_VERSIONS,
   LAST_RELEASE,
@@ -22,6 +23,7 @@ import {
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../../compat/replicated/nodes.ts";
 
 const released = await releasedBuild(LAST_RELEASE);
@@ -38,6 +40,8 @@ const today = library.connect(cluster.endpoints);
 const nodes = new ReplicatedNodes(today.client, cluster.endpoints, freshFolder(), counterNode());
 const counters = new Counters();
 const clients: Send[] = [];
+const visits = new Counters();
+const visitors: Send[] = [];
 
 beforeAll(async () => {
   await cluster.startServers();
@@ -49,19 +53,23 @@ beforeAll(async () => {
     minInSync: 2,
     leaseMs: 5_000,
   });
+  await old.ensureKeyspace(VISITS, { partitions: 1, replicas: 3, state: true, leaseMs: 5_000 });
   await nodes.untilCopied();
+  await until(() => nodes.isCopied(VISITS), "the state has all its copies", WAIT_MS);
   await cli.must("balancer pause --for 1h");
   for (const cadastre of [old, today]) {
     const routes = await cadastre.routes(KEYSPACE);
     expect(new Set(COUNTER_KEYS.map((key) => routes.peek(key)?.descriptor.rangeId)).size).toBe(2);
     clients.push(throughRoutes(routes));
+    visitors.push(throughRoutes(await cadastre.routes(VISITS)));
   }
   for (const send of clients) counters.startWriters(send, 1_000);
+  for (const send of visitors) visits.startWriters(send, 2_000);
   await nodes.handOver(["a"]);
 });
 
 afterAll(async () => {
-  await Promise.allSettled([counters.stop(), old.close(), today.close(), cleanUp()]);
+  await Promise.allSettled([counters.stop(), visits.stop(), old.close(), today.close(), cleanUp()]);
 });
 
 /** What either client wrote before the change, both repeat after it, with the same answers. */
@@ -152,5 +160,6 @@ test("the old release's CLI and library accept today's cluster version", async (
 
 test("every write has been answered, and every counter is exact on every copy", async () => {
   for (const send of clients) expect(await counters.faults(send)).toEqual([]);
+  for (const send of visitors) expect(await visits.faults(send)).toEqual([]);
   await expectEqualCopies();
 });
