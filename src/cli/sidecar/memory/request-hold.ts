@@ -144,7 +144,7 @@ class HeldRequest extends UpstreamRequest {
     this.#onOver = onOver;
     const next = new Promise<Outcome>((resolve) => (this.#follow = resolve));
     this.finalOutcome = Promise.race([this.outcome, next]);
-    // Release 0.3.0 drops a write's body at status 102, and ignores this one.
+    // The forwarder must keep the body, which the next owner may need.
     if (call.body !== undefined) this.#tellForwarder("103 Early Hints");
   }
 

@@ -114,13 +114,9 @@ export class ArchiveService {
     return (keyspaces.get(name)?.dataKind ?? "local") === "local";
   }
 
-  /**
-   * The node runs alarms and requests until its own copy of the record has the import's mark. The
-   * last release's command sets no mark, and knows no state.
-   */
+  /** The node runs alarms and requests until its own copy of the record has the import's mark. */
   #mayImport(name: string): boolean {
-    const record = this.#with.keyspaces.get(name);
-    return record !== undefined && (record.hasState !== true || record.isImporting === true);
+    return this.#with.keyspaces.get(name)?.isImporting === true;
   }
 
   #reread(name: string): Promise<void> {
@@ -191,7 +187,7 @@ export class ArchiveService {
       }
       checkReady(replicated, admission, true);
       if (!this.#mayImport(keyspace)) {
-        throw new Error(`keyspace ${keyspace} is not marked as being imported, which state needs`);
+        throw new Error(`keyspace ${keyspace} is not marked as being imported`);
       }
       const changes = [...absent.values()].map((one) =>
         importChange(namespace, one, this.#newId()),

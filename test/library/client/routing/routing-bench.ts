@@ -51,8 +51,6 @@ export function redirect(to: RecordFields): Signal {
 }
 
 export class RoutingBench {
-  /** The cluster takes no reports of links. */
-  isOld = false;
   readonly network = new FakeNetwork();
   readonly clock = this.network.clock;
   readonly sent: (Destination & { readonly atMs: number })[] = [];
@@ -162,8 +160,7 @@ export class RoutingBench {
 
   #answer(method: string, { keys = [], read }: Partial<api.LookupBatchRequest>): Answer {
     if (method === "getStatus") return status(["d:1", "d:2"]);
-    if (method === "reportLinks")
-      return this.isOld ? refuse("INVALID") : ok({ header: this.#header, suspects: [] });
+    if (method === "reportLinks") return ok({ header: this.#header, suspects: [] });
     if (read?.kind === "atLeast" && read.revision > this.revision) return refuse("TRANSIENT");
     const routes = this.ranges
       .filter(({ descriptor }) => keys.some((key) => spanContains(descriptor.span, key)))

@@ -133,15 +133,6 @@ test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
   },
 );
 
-test("a cluster that takes no reports of links gets one without a sender", async () => {
-  const { cache, world } = await warmBench({ watch: true });
-  world.isOld = true;
-  world.nodes = () => REFUSED_CONNECTION;
-  await world.run(world.begin(cache, "a", { deadlineMs: LEASE_MS + 5_000 }));
-  const [report] = world.network.callsOf("reportUnreachable");
-  expect(report?.request).toMatchObject({ group: 1, nodeId: "n1", address: "n1:1" });
-});
-
 test("one refused connection is not reported", async () => {
   const { cache, world } = await warmBench({ watch: true });
   world.nodes = () => REFUSED_CONNECTION;
