@@ -123,7 +123,7 @@ async function bundle(folder) {
       { name: "plain-exports", renderChunk: withPlainExports },
       { name: "cached-parts", renderChunk: withCachedParts },
     ],
-    transform: { define: { "import.meta.url": OWN_URL } },
+    transform: { target: "node26", define: { "import.meta.url": OWN_URL } },
     checks: { pluginTimings: false },
     output: {
       dir: path.join(folder, "bundle"),

@@ -1,4 +1,4 @@
-# The gate for every change, on each supported Node, and the release tier every night.
+# The gate for every change, and the release tier every night.
 # This file passes actionlint, but has not run on GitHub yet.
 name: CI
 
@@ -19,16 +19,12 @@ concurrency:
 
 jobs:
   gate:
-    name: Gate on Node ${{ matrix.node }}
+    name: Gate
     if: github.event_name != 'schedule'
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [22, 24, 26]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       # Tests mount small file systems and trace processes. They also need orphans to be reaped.
       options: --init --privileged
     steps:

@@ -308,10 +308,10 @@ test("a Node that cannot run Cadastre is refused in one line with the remedy", (
   const { nodeVersionRefusal } = z
     .object({ nodeVersionRefusal: z.custom<(version: string) => string | undefined>() })
     .parse(createRequire(import.meta.url)("../../src/cli/node-version.cjs"));
-  for (const version of ["16.20.2", "20.20.2", "21.7.0", "22.18.0"]) {
+  for (const version of ["16.20.2", "20.20.2", "22.19.0", "24.0.0", "25.9.0"]) {
     expect(nodeVersionRefusal(version)).toMatch(/^cadastre: Node \S+ is .*nvm install 26.*$/);
   }
-  for (const version of ["22.19.0", "24.0.0", "26.0.0"]) {
+  for (const version of ["26.0.0", "27.1.0"]) {
     expect(nodeVersionRefusal(version)).toBeUndefined();
   }
 });

@@ -5,9 +5,6 @@
 import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 
-const FUSE_TYPE = 0x65735546;
-const PAGE_BYTES = 4096;
-
 /** The bytes that a process without privileges can still write. Rejects if that is unknown. */
 export async function freeBytesIn(dir: string): Promise<number> {
   const bytes = freeBytesOf(await statfs(dir));
@@ -16,10 +13,7 @@ export async function freeBytesIn(dir: string): Promise<number> {
 }
 
 /** Blocks are counted in `frsize`. `bsize` is the best size for a write: 1 MiB on virtiofs. */
-export function freeBytesOf({ bavail, blocks, bsize, frsize, type }: StatsFs): number | undefined {
+export function freeBytesOf({ bavail, blocks, frsize }: StatsFs): number | undefined {
   // Some network and FUSE file systems answer with zeros, which does not mean that they are full.
-  if (blocks === 0) return undefined;
-  if (frsize > 0) return bavail * frsize;
-  // Node 22 has no `frsize`. A FUSE server, such as that of virtiofs, chooses both sizes freely.
-  return type === FUSE_TYPE && bsize > PAGE_BYTES ? undefined : bavail * bsize;
+  return blocks === 0 || frsize === 0 ? undefined : bavail * frsize;
 }

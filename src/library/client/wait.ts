@@ -93,8 +93,8 @@ export interface LinkedAbort {
 }
 
 /**
- * In place of AbortSignal.any: on Node 20 that leaves some 85 bytes behind in every long-lived
- * signal at every call, which a client that makes thousands a second can't afford.
+ * Unlike with AbortSignal.any, the caller can abort the signal itself, and can release it from the
+ * others without waiting for a garbage collection.
  */
 export function linkAborts(...signals: readonly (AbortSignal | undefined)[]): LinkedAbort {
   const controller = new AbortController();

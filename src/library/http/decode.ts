@@ -101,8 +101,7 @@ export function isDecoded(response: Response, body: Buffer | null): boolean {
   if (response.type === "default") return decoded.has(response);
   const names = codingsOf(response.headers.get("content-encoding") ?? "");
   if (!names.every((name) => DECODERS.has(name) || name === "zstd")) return false;
-  if (!names.includes("zstd")) return true;
-  if (response instanceof Response) return hasFetchZstd();
+  if (!names.includes("zstd") || response instanceof Response) return true;
   // The package undici has a `fetch` too, whose version we cannot know.
   return names.at(-1) === "zstd" && body !== null && !ZSTD_MAGIC.test(body.toString("hex", 0, 4));
 }
@@ -111,12 +110,6 @@ export function isDecoded(response: Response, body: Buffer | null): boolean {
 export function isKnownByHeaders(response: Response): boolean {
   if (response.type === "default" || response instanceof Response) return true;
   return codingsOf((response as Response).headers.get("content-encoding") ?? "").at(-1) !== "zstd";
-}
-
-/** The global `fetch` decodes zstd from undici 7.11 on. Node 22 has it only in zlib. */
-function hasFetchZstd(): boolean {
-  const [major = 0, minor = 0] = (process.versions["undici"] ?? "").split(".").map(Number);
-  return (major > 7 || (major === 7 && minor >= 11)) && "createZstdDecompress" in zlib;
 }
 
 function codingsOf(encoding: string): readonly string[] {

@@ -330,7 +330,6 @@ export class Routes {
     let chainOf: (() => string) | undefined;
     const prove = this.#proofs.forCall();
     const tried = this.#proofs.whenTried();
-    // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
       const claim = checkClaim({
         keyspace: this.keyspace,

@@ -193,16 +193,14 @@ test.each(["ca", "cert", "key"] as const)(
   },
 );
 
-test("a certificate whose names cannot be read gives no identity", async () => {
+test("a certificate whose names cannot be read is rejected", async () => {
   const paths = await pki.issue("peer/1");
   const der = Buffer.from(new X509Certificate(readFileSync(paths.cert)).raw);
   // The tag of the name that follows the identity.
   der[der.indexOf("peer/1") + "peer/1".length] = 0xf2;
   pki.write(new X509Certificate(der).toString(), paths.cert);
   const identityOf = () => new TlsFiles(paths).current.identity;
-  // Before 26, Node reports such a certificate as one without names.
-  if (parseInt(process.versions.node) < 26) expect(identityOf()).toBeUndefined();
-  else expect(identityOf).toThrow(TlsError);
+  expect(identityOf).toThrow(TlsError);
 });
 
 test("a revocation file with a bad line changes nothing", () => {

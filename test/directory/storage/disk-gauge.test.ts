@@ -9,8 +9,6 @@ import { VirtualClock } from "../../../src/testing/index.ts";
 import { testFolder } from "../../kit/folders.ts";
 import { open } from "../../library/level/stores.ts";
 
-const FUSE = 0x65735546;
-
 test.each([
   [256 * MIB - 1, 256 * MIB],
   [256 * MIB + 1, 256 * MIB + 1],
@@ -33,9 +31,7 @@ test("a server and the ready store state the free space of their file system", a
 });
 
 test.each([
-  ["virtiofs", { type: FUSE, bsize: MIB, frsize: 4096 }, 4096_000],
-  ["NFS, on a Node without frsize", { type: 0x6969, bsize: MIB }, 1000 * MIB],
-  ["virtiofs, on a Node without frsize", { type: FUSE, bsize: MIB }, undefined],
+  ["virtiofs", { bsize: MIB, frsize: 4096 }, 4096_000],
   ["a file system that states zeros", { blocks: 0, bavail: 0, frsize: 4096 }, undefined],
 ])("the free bytes of 1,000 blocks on %s", (_name, stated, bytes) => {
   expect(freeBytesOf({ bavail: 1000, blocks: 2000, ...stated } as never)).toBe(bytes);

@@ -58,7 +58,7 @@ test("a thousand stalled uploads on one connection take bounded memory", async (
   });
   await until(() => sent === uploads.length, "all is sent or refused", 90_000);
   expect(residentBytes(server.running.pid) - before).toBeLessThan(400 * MIB);
-  // 80 MiB hold 83 of them. The HTTP/2 library of Node 24 closes such a connection altogether.
+  // 80 MiB hold 83 of them. Node's HTTP/2 library may also close the whole connection.
   await until(() => uploads.filter(({ closed }) => !closed).length <= 83, "the rest is refused");
   await expectVerb(server.grpc, "keyspace", "create", "k");
 });

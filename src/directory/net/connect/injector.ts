@@ -1,7 +1,7 @@
 /**
  * Hands the connections of our own listener to a gRPC server, and waits for them at its shutdown.
- * `tryShutdown` does not wait for injected connections since Node 24: there, closing an HTTP/2
- * server marks its sessions as closed, and grpc-js takes them for finished while calls still run.
+ * `tryShutdown` does not wait for injected connections: closing an HTTP/2 server
+ * marks its sessions as closed, and grpc-js takes them for finished while calls still run.
  */
 
 import type { Duplex } from "node:stream";

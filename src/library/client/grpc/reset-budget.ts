@@ -1,7 +1,7 @@
 /**
  * Limits the HTTP/2 stream resets that one channel sends. Cancelling a gRPC call resets its stream,
  * and a Node server closes the whole connection after a burst of 1,000 resets (refilled at 33 a
- * second). Node 20 cannot raise that limit, so the channel stays below it:
+ * second). grpc-js has no option to raise it, so the channel stays below it:
  *
  *   - a watch gets a stream of its own only if the reset that will end it is paid in advance, and
  *     otherwise joins a shared stream, where cancelling is a message;

@@ -23,8 +23,9 @@ export interface ClockSources {
   readonly uptimeMs: () => number;
 }
 
-// Node 20 allocates for what performance.now() and hrtime() answer, but not for a bigint that goes
-// straight into a typed array. Date.now() has no such form: its 16 bytes are all a reading costs.
+// `hrtime` is kept from the start, so a test runner's fake timers cannot stop a lease's clock. Its
+// bigint is not allocated if it goes straight into a typed array.
+// Date.now() has no such form: its 16 bytes are all a reading costs.
 const NANOS = new BigUint64Array(1);
 const HALVES = new Uint32Array(NANOS.buffer);
 const [LOW, HIGH] = endianness() === "LE" ? [0, 1] : [1, 0];

@@ -201,7 +201,7 @@ class AppRequest extends UpstreamRequest {
   }
 }
 
-/** Once a header is set, `writeHead` takes no list of pairs, and Node 20 drops repeated names. */
+/** Once a header is set, `writeHead` takes no list of pairs. */
 function listToHeaders(given: unknown): unknown {
   if (!Array.isArray(given)) return given;
   const headers = new Map<string, [name: string, value: string | string[]]>();

@@ -132,8 +132,7 @@ async function deniedPaths(files: TlsOptions | undefined): Promise<string[]> {
     key,
     servername: "localhost",
   });
-  // Not within the callback of the last response, where Node 20 corrupts its heap.
-  onTestFinished(() => void setImmediate(() => session.destroy()));
+  onTestFinished(() => session.destroy());
   const headers = {
     ":method": "POST",
     "content-type": "application/grpc",

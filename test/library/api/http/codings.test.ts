@@ -1,28 +1,21 @@
-// A handler that returns a fetched Response labels its body rightly, whichever codings the running
-// version of Node decodes.
+// A handler that returns a fetched Response labels its body rightly, whichever codings its `fetch`
+// decodes.
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
-import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
+import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { isDecoded } from "../../../../src/library/http/decode.ts";
 import { toWebResponse } from "../../../../src/library/http/received.ts";
 import { resultToResponse } from "../../../../src/library/http/response.ts";
-
-/** A frame with one raw block of under 256 bytes, because Node 20 has no encoder. */
-function zstd(bytes: Buffer): Buffer {
-  const head = Buffer.from([0x28, 0xb5, 0x2f, 0xfd, 0x20, bytes.length, 0, 0, 0]);
-  head.writeUIntLE(bytes.length * 8 + 1, 6, 3);
-  return Buffer.concat([head, bytes]);
-}
 
 const ENCODERS: Record<string, (bytes: Buffer) => Buffer> = {
   gzip: gzipSync,
   "x-gzip": gzipSync,
   deflate: deflateSync,
   br: brotliCompressSync,
-  zstd,
-  ZSTD: zstd,
+  zstd: zstdCompressSync,
+  ZSTD: zstdCompressSync,
   unknown: (bytes) => Buffer.from(bytes.toString("hex")),
 };
 const TEXT = Buffer.from("hello");
@@ -39,7 +32,7 @@ test.each([...Object.keys(ENCODERS), "gzip, zstd", "zstd, br", "unknown, zstd", 
   "%s stays in the headers only if it stays on the body",
   async (encoding) => {
     // The content is itself a zstd file, so its first bytes do not show whether it was decoded.
-    const content = zstd(TEXT);
+    const content = zstdCompressSync(TEXT);
     const sent = encoding.split(", ").reduce((bytes, name) => ENCODERS[name](bytes), content);
     const headers = { "content-encoding": encoding, "content-length": String(sent.length) };
     const server = createServer((_, response) => response.writeHead(200, headers).end(sent));
@@ -59,7 +52,10 @@ test("the zstd response of another fetch is judged by its first bytes", () => {
     type: "basic",
     headers: new Headers({ "content-encoding": "zstd" }),
   } as Response;
-  expect([isDecoded(foreign, TEXT), isDecoded(foreign, zstd(TEXT))]).toEqual([true, false]);
+  expect([isDecoded(foreign, TEXT), isDecoded(foreign, zstdCompressSync(TEXT))]).toEqual([
+    true,
+    false,
+  ]);
 });
 
 test.each([true, false])("a clone of a routed response knows that decoded is %s", async (is) => {

@@ -39,7 +39,7 @@ export interface TokenRules {
   readonly subjects?: readonly SubjectRule[] | undefined;
 }
 
-/** The package is an ES module, which early versions of Node 22 can load only with `import()`. */
+/** The caller loads the package, so that a server without tokens starts without it. */
 type Jose = typeof jose;
 
 /** The verifier for one version of the key-set file. */

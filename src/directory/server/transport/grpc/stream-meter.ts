@@ -170,7 +170,7 @@ export class StreamMeter {
     if (stream.closed || stream.destroyed) return;
     // A stream of requests may have calls under way, whose outcome a status would misstate.
     if (stream.headersSent) {
-      // Node 20 uses freed memory if a stream is reset from within its own read callback.
+      // This may run within the stream's own read callback, which should return before a reset.
       setImmediate(() => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
       return;
     }
