@@ -71,6 +71,9 @@ spec:
           env:
             - { name: HOST, value: 127.0.0.1 }
             - { name: PORT, value: "3000" }
+            # The state URL must not go to an HTTP proxy, and the sidecar cannot see this
+            # container's variables. Add your own hosts to the list.
+            - { name: no_proxy, value: 127.0.0.1 }
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
@@ -101,6 +104,7 @@ spec:
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            - { name: no_proxy, value: 127.0.0.1 }
           ports:
             - { name: https, containerPort: 8443 }
             - { name: probes, containerPort: 8444 }

@@ -8,17 +8,16 @@ import os
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.error import HTTPError
-from urllib.request import ProxyHandler, Request, build_opener
+from urllib.request import Request, urlopen
 
 FORGET_AFTER_S = float(os.environ.get("FORGET_AFTER_S", 3600))
-client = build_opener(ProxyHandler({}))  # The state is on this machine, whatever http_proxy says.
 
 
 class Visits(BaseHTTPRequestHandler):
     def state(self, method, path, value=None):
         body = None if value is None else str(value).encode()
         try:
-            with client.open(Request(self.headers["cadastre-state"] + path, body, method=method)) as r:
+            with urlopen(Request(self.headers["cadastre-state"] + path, body, method=method)) as r:
                 return r.read()
         except HTTPError as error:
             if error.code != 404:  # Only a row that does not exist has this status.

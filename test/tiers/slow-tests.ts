@@ -183,6 +183,10 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       test/sim/data`,
     tests: "sim/data/state/many integration/state-ledger",
   },
+  {
+    sources: "src/cli/sidecar/state src/cli/sidecar/child test/integration/sidecar-state",
+    tests: "integration/sidecar-state/stock-clients",
+  },
   { sources: "test/bench", tests: "integration/bench" },
   {
     sources: `src/library/proxy src/library/node src/cli/sidecar src/cli/verbs/sidecar

@@ -30,6 +30,7 @@ import { Untouched } from "./memory/untouched.ts";
 import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
 import type { KeptState } from "./state/kept-state.ts";
+import { ProxyCheck } from "./state/proxy-settings.ts";
 import { leaveMsOf, type StopTimes } from "./stop-budget.ts";
 import type { ServiceFacts } from "./surface.ts";
 import { CliError } from "../messages/failure.ts";
@@ -55,6 +56,8 @@ export interface ServiceNodeOptions extends MemoryOptions, StopTimes {
   readonly dataDir?: string | undefined;
   readonly allowBypass?: boolean | undefined;
   readonly command?: Command | undefined;
+  /** The service's environment, as far as the sidecar knows it. */
+  readonly env: NodeJS.ProcessEnv;
   readonly healthPath?: string | undefined;
   readonly healthTimeoutMs: number;
   readonly hookTimeoutMs: number;
@@ -82,6 +85,7 @@ export class ServiceNode implements Backend {
   readonly #upstream: Upstream;
   readonly #health: ServiceHealth;
   readonly #guard: MemoryGuard;
+  readonly #proxyCheck = new ProxyCheck();
   #hooks: Hooks | undefined;
   #state: KeptState | undefined;
   #node: StorageNode | undefined;
@@ -244,10 +248,13 @@ export class ServiceNode implements Backend {
     this.#hooks?.onService(health.state ?? "gone");
   }
 
+  /** Why the service's requests, or its calls to its state, could go past this sidecar. */
   async #bypass(): Promise<Error | undefined> {
     const { allowBypass, http, listen, upstream: given } = this.#options;
-    if (allowBypass === true || this.#health.state !== "ready") return undefined;
+    if (this.#health.state !== "ready") return undefined;
     const { address: upstream } = this.#upstream;
+    const proxied = this.#state && this.#proxyCheck.error(upstream, this.#options.env);
+    if (proxied !== undefined || allowBypass === true) return proxied;
     const hasVariables = given === undefined;
     const isServing = this.#node !== undefined;
     return bypassError({ upstream, own: [listen, http], hasVariables, isServing });

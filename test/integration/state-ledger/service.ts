@@ -39,7 +39,9 @@ function stateAt(url: string): Tools["state"] {
     deleteAlarm: async () => void (await call("DELETE", "/alarm")),
     list: async (options = {}) => {
       const given = Object.entries(options).filter(([, value]) => value !== undefined);
-      const query = new URLSearchParams(given as [string, string][]).toString();
+      const query = new URLSearchParams(given as [string, string][])
+        .toString()
+        .replaceAll("+", "%20");
       const page = JSON.parse(String(await call("GET", `/rows?${query}`))) as Page;
       const rows = page.rows.map(({ base64, name }) => ({
         name,

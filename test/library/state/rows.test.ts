@@ -211,6 +211,26 @@ test("a result that is too large or cannot be stored commits nothing", async () 
   expect(await world.rows()).toEqual({});
 });
 
+test("what a streamed response writes is committed with the rest, or nothing is", async () => {
+  const world = await StateWorld.start("memory");
+  const transfer = (key: string, last: (stream: ReadableStreamDefaultController) => void) => {
+    const path = world.pathOf(({ state }) => {
+      state.put("debit", "1");
+      const start = async (stream: ReadableStreamDefaultController) => {
+        stream.enqueue(Buffer.from("working"));
+        await world.pass(100);
+        state.put("credit", "1");
+        last(stream);
+      };
+      return new Response(new ReadableStream({ start }));
+    });
+    return world.routes.fetch(key, { method: "POST", path, stream: true });
+  };
+  expect(await (await transfer("a", (stream) => stream.close())).text()).toBe("working");
+  expect((await transfer("b", (stream) => stream.error(new Error("no")))).status).toBe(500);
+  expect([await world.rows("a"), await world.rows("b")]).toEqual([{ debit: "1", credit: "1" }, {}]);
+});
+
 test("a key that has reached its size takes no more, and can still shrink", async () => {
   const world = await StateWorld.start("memory");
   await world.write({ a: "12345" });

@@ -80,17 +80,22 @@ export class KeptState {
     const added = { ...contextHeaders(context), ...this.#port.begin(grant, version) };
     const own = ["Host", address, "Content-Length", "0", "cadastre-event", "alarm"];
     const headers = [...own, ...Object.entries(added).flat()];
-    const status = await new Promise<number>((resolve, reject) => {
+    await new Promise<void>((resolve, reject) => {
       const endpoint = defined(endpointOf(address), "the service's address is host:port");
       const request = { method: "POST", path: "/", headers, isUnrepeatable: true };
       const exchange = new HttpExchange(this.#pool, endpoint, request, {
         onSending: () => {},
         onResponse: ({ statusCode }) => {
-          this.#port.end(grant);
-          resolve(statusCode);
+          grant.onResponse();
+          // A service that knows no alarms would answer 404, and its alarm must not be lost.
+          if (statusCode < 300) return;
+          reject(new Error(`the service answered POST / with status ${statusCode}`));
         },
         onData: () => true,
-        onEnd: () => {},
+        onEnd: () => {
+          this.#port.end(grant);
+          resolve();
+        },
         onError: (error) => reject(new Error(`the service did not answer (${error.message})`)),
       });
       // The response has ended by then, unless the service is stuck.
@@ -100,8 +105,6 @@ export class KeptState {
       };
       exchange.start();
     });
-    // A service that knows no alarms would answer 404, and its alarm must not be lost.
-    if (status >= 300) throw new Error(`the service answered POST / with status ${status}`);
     if (grant.failure !== undefined) throw new Error(grant.failure);
   }
 }

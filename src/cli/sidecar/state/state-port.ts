@@ -1,37 +1,30 @@
 /**
  * The port on loopback through which a service uses its keys' state (law 60). Each request gets a
- * URL of its own, which nobody can guess, and which ends with the head of the service's response.
+ * URL of its own, which nobody can guess. It works until the service's response begins, and a call
+ * that fails before that response has ended fails the whole request (decision 0148).
  */
 
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { bytesToUtf8 } from "../../../common/base/bytes.ts";
+import type { Duplex } from "node:stream";
 import { collectBody } from "../../../library/http/answer.ts";
 import { VALUE_BYTES_MAX, valueTooLarge } from "../../../library/node/state/limits.ts";
 import type { OpenState } from "../../../library/node/state/states.ts";
 import { Rejection } from "../../../library/request/context.ts";
 import { toError } from "../../../library/request/errors.ts";
-import type { KeyState, ListOptions } from "../../../library/request/key-state.ts";
+import { LOOPBACK } from "../child/ports.ts";
+import { refuse } from "../refuse.ts";
+import { type CallAnswer, CallError, read, write } from "./state-calls.ts";
 
-const TOKEN_CHARS = 36;
-const ROW_PATH = "/rows/";
-const LIST_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after", "limit"]);
-const CALLS =
-  "use GET, PUT or DELETE on URL/rows/NAME, GET on URL/rows, or PUT or DELETE on URL/alarm";
+const TOKEN = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/;
+const TOKENS = new RegExp(TOKEN, "g");
+/** So much of a call is enough for its method and its token. */
+const START_BYTES = 100;
 const ENDED =
   "this URL has ended with its request; finish every call to it before the response begins";
-
-/** A call that is answered with a status of its own. */
-class CallError extends Error {
-  readonly status: number;
-
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-}
+const LATE = "the service used its state after its response had begun; finish every call first";
 
 /** One request's URL. */
 export class Grant {
@@ -41,35 +34,65 @@ export class Grant {
   pendingCount = 0;
   /** Why a call has failed. Many HTTP clients hide that, so nothing may be committed afterwards. */
   failure: string | undefined;
+  /** Called for the first failure. */
+  onFailure: ((why: string) => void) | undefined;
+  #hasResponse = false;
 
   constructor(open: OpenState) {
     this.open = open;
   }
+
+  get hasResponse(): boolean {
+    return this.#hasResponse;
+  }
+
+  /** The service's response has begun, so every further call fails. */
+  onResponse(): void {
+    this.#hasResponse = true;
+    if (this.pendingCount > 0) this.fail(LATE);
+  }
+
+  fail(why: string): void {
+    if (this.failure !== undefined) return;
+    this.failure = why;
+    this.onFailure?.(why);
+  }
+}
+
+/** The first bytes of a connection's calls, which name the request if Node cannot parse a call. */
+interface CallStarts {
+  present: string;
+  previous: string;
 }
 
 export class StatePort {
   readonly #grants = new Map<string, Grant>();
+  readonly #starts = new WeakMap<Duplex, CallStarts>();
   // A service's idle connection is never closed under a call that it is just sending.
-  readonly #server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
-    this.#answer(request, response).catch((error: unknown) => refuse(response, error));
-  });
+  readonly #server = createServer({ keepAliveTimeout: 0, requireHostHeader: false });
   readonly #onLateWrite: () => void;
   #origin = "";
 
   constructor(onLateWrite: () => void) {
     this.#onLateWrite = onLateWrite;
+    const onCall = (request: IncomingMessage, response: ServerResponse): void =>
+      this.#onCall(request, response);
+    this.#server.on("connection", (socket) => this.#noteStarts(socket));
+    // Without a listener, Node would refuse an unknown Expect header behind our back.
+    this.#server.on("request", onCall).on("checkExpectation", onCall);
+    this.#server.on("clientError", (error, socket) => this.#onUnparsed(error, socket));
   }
 
   async listen(): Promise<void> {
-    await once(this.#server.listen(0, "127.0.0.1"), "listening");
-    this.#origin = `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
+    await once(this.#server.listen(0, LOOPBACK), "listening");
+    this.#origin = `http://${LOOPBACK}:${(this.#server.address() as AddressInfo).port}/`;
   }
 
   close(): void {
     this.#server.close().closeAllConnections();
   }
 
-  /** Lets the URL work until `end`, and returns the headers that tell the service of it. */
+  /** Makes the URL known until `end`, and returns the headers that tell the service of it. */
   begin(grant: Grant, version: string): Record<string, string> {
     this.#grants.set(grant.token, grant);
     return {
@@ -79,94 +102,79 @@ export class StatePort {
     };
   }
 
-  /** Further calls do nothing. */
+  /** The service's response has ended, or was cut. Further calls do nothing. */
   end(grant: Grant): void {
-    if (this.#grants.delete(grant.token) && grant.pendingCount > 0)
-      grant.failure ??= "the response began before a write to the state had ended";
+    this.#grants.delete(grant.token);
+    grant.onFailure = undefined;
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { method, url = "" } = request;
-    const grant = this.#grants.get(url.slice(1, 1 + TOKEN_CHARS));
-    const isRead = method === "GET";
-    if (grant === undefined && !isRead) this.#onLateWrite();
-    if (grant === undefined) throw new CallError(410, ENDED);
-    const target = url.slice(1 + TOKEN_CHARS);
-    try {
-      if (isRead) await read(grant.open.state, target, response);
-      else await this.#write(grant, `${method} ${target}`, request, response);
-    } catch (error) {
-      grant.failure ??= toError(error).message;
-      throw error;
-    }
+  #noteStarts(socket: Duplex): void {
+    const starts = { present: "", previous: "" };
+    this.#starts.set(socket, starts);
+    socket.prependListener("data", (chunk: Buffer) => {
+      starts.present += chunk.toString("latin1", 0, START_BYTES - starts.present.length);
+    });
   }
 
-  async #write(
-    grant: Grant,
-    call: string,
+  #onCall(request: IncomingMessage, response: ServerResponse): void {
+    const { socket, url = "" } = request;
+    request.once("close", () => this.#onCallEnded(socket));
+    const found = TOKEN.exec(url);
+    const grant = this.#grants.get(found?.[0] ?? "");
+    const target = url.slice((found?.index ?? 0) + (grant?.token.length ?? 0));
+    this.#answer(grant, target, request).then(
+      (answer) => send(response, answer),
+      (error: unknown) => {
+        grant?.fail(toError(error).message);
+        send(response, answerFor(error));
+      },
+    );
+  }
+
+  #onCallEnded(socket: Duplex): void {
+    const starts = this.#starts.get(socket);
+    if (starts === undefined) return;
+    starts.previous = starts.present;
+    starts.present = "";
+  }
+
+  /** undefined: the call was a write, and has succeeded. */
+  async #answer(
+    grant: Grant | undefined,
+    target: string,
     request: IncomingMessage,
-    response: ServerResponse,
-  ): Promise<void> {
+  ): Promise<CallAnswer | undefined> {
+    const { method = "" } = request;
+    if (grant === undefined || grant.hasResponse) {
+      if (method !== "GET") this.#onLateWrite();
+      throw new CallError(410, grant === undefined ? ENDED : LATE);
+    }
+    if (method === "GET") return await read(grant.open.state, target);
     grant.pendingCount++;
     const body = await bodyOf(request);
-    grant.pendingCount--;
-    if (!this.#grants.has(grant.token)) throw new CallError(410, ENDED);
+    if (grant.hasResponse || !this.#grants.has(grant.token)) throw new CallError(410, ENDED);
     if (grant.open.isReadOnly)
       throw new CallError(403, "a GET or HEAD request cannot write; use another method for it");
-    write(grant.open.state, call, body);
-    response.writeHead(204).end();
+    write(grant.open.state, method, target, body);
+    grant.pendingCount--;
+    return undefined;
   }
-}
 
-async function read(state: KeyState, target: string, response: ServerResponse): Promise<void> {
-  if (target.startsWith(ROW_PATH)) {
-    const value = await state.get(rowIn(target));
-    return send(response, value ? 200 : 404, "application/octet-stream", value ?? "");
+  #onUnparsed(error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket: Duplex): void {
+    // The parser repeats its error for each further chunk, while the service reads our answer.
+    if (socket.writableEnded) return;
+    const { code = "", rawPacket } = error;
+    const isParserError = code.startsWith("HPE_");
+    const { present = "", previous = "" } = this.#starts.get(socket) ?? {};
+    const seen = `${present} ${rawPacket?.toString("latin1") ?? ""}`;
+    // Bytes without a token are the rest of a body that was longer than its stated length.
+    const tokens = seen.match(TOKENS) ?? (isParserError ? previous.match(TOKENS) : null) ?? [];
+    const remedy = "percent-encode each name, and state a body's length in bytes";
+    const message = `a call to the state URL is not valid HTTP (${code}); ${remedy}`;
+    for (const token of tokens) this.#grants.get(token)?.fail(message);
+    if (isParserError && socket.writable) refuse(socket, 400, { reason: "INVALID", message });
+    else socket.destroy();
   }
-  if (!/^\/rows(?:\?|$)/.test(target)) throw noSuchCall();
-  const { next = null, rows } = await state.list(listOptionsIn(target));
-  const shown = rows.map(({ name, value }) => {
-    return { name, utf8: bytesToUtf8(value) ?? null, base64: value.toString("base64") };
-  });
-  send(response, 200, "application/json", JSON.stringify({ rows: shown, next }));
-}
-
-function write(state: KeyState, call: string, body: Buffer): void {
-  if (call.startsWith(`PUT ${ROW_PATH}`)) state.put(rowIn(call), body);
-  else if (call.startsWith(`DELETE ${ROW_PATH}`)) state.delete(rowIn(call));
-  else if (call === "PUT /alarm") state.setAlarm(numberIn(body.toString()));
-  else if (call === "DELETE /alarm") state.deleteAlarm();
-  else throw noSuchCall();
-}
-
-function rowIn(target: string): string {
-  const name = target.slice(target.indexOf(ROW_PATH) + ROW_PATH.length);
-  // An unescaped "?" or "#" would silently name another row in the next client.
-  if (/[^!-~]|[?#]/.test(name)) throw badEscape();
-  return decoded(name);
-}
-
-function listOptionsIn(target: string): ListOptions {
-  // URLSearchParams would replace what is not UTF-8.
-  decoded(target);
-  const given = new URLSearchParams(target.slice("/rows".length));
-  if (![...given.keys()].every((name) => LIST_PARAMETERS.has(name)))
-    throw new CallError(400, "the list has an unknown parameter; use prefix, after and limit");
-  const { after, limit, prefix } = Object.fromEntries(given);
-  return { prefix, after, limit: limit === undefined ? undefined : numberIn(limit) };
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    throw badEscape();
-  }
-}
-
-/** `Number` would take an empty text for 0. */
-function numberIn(text: string): number {
-  return text.trim() === "" ? NaN : Number(text);
 }
 
 function bodyOf(request: IncomingMessage): Promise<Buffer> {
@@ -177,27 +185,20 @@ function bodyOf(request: IncomingMessage): Promise<Buffer> {
   });
 }
 
-/** Not 404, which says that a row does not exist. */
-function noSuchCall(): CallError {
-  return new CallError(400, `there is no such call; ${CALLS}`);
-}
-
-function badEscape(): CallError {
-  return new CallError(400, "a name in the URL is not percent-encoded UTF-8; encode it");
-}
-
 /** Whatever is not the service's mistake is a fault of the store, or the end of the request. */
-function refuse(response: ServerResponse, thrown: unknown): void {
+function answerFor(thrown: unknown): CallAnswer {
   const isInvalid = thrown instanceof Rejection && thrown.refusal.reason === "INVALID";
   const status = thrown instanceof CallError ? thrown.status : isInvalid ? 400 : 503;
   const error = {
     reason: status < 500 ? "INVALID" : "TRANSIENT",
     message: toError(thrown).message,
   };
-  send(response, status, "application/json", JSON.stringify({ error }));
+  return { status, type: "application/json", body: JSON.stringify({ error }) };
 }
 
-function send(response: ServerResponse, status: number, type: string, body: Buffer | string): void {
+function send(response: ServerResponse, answer: CallAnswer | undefined): void {
+  if (answer === undefined) return void response.writeHead(204).end();
+  const { body, status, type } = answer;
   const headers = ["content-type", type, "content-length", String(Buffer.byteLength(body))];
   response.writeHead(status, headers).end(body);
 }

@@ -56,7 +56,7 @@ interface Held {
   /** Set when the response is complete. */
   trailers?: readonly string[];
   /** It is read to its end, to be committed. */
-  readonly isBuffered: boolean;
+  isBuffered: boolean;
 }
 
 export class StateRequest extends ServiceRequest {
@@ -66,6 +66,8 @@ export class StateRequest extends ServiceRequest {
   #held: Held | undefined;
   /** Takes the place of the service's response. */
   #own: WholeResponse | undefined;
+  /** The response is no longer held back. */
+  #isReleased = false;
   #digest: BodyDigest | undefined;
   /** Ends the present wait for the service or for the request's body. */
   #resume: (() => void) | undefined;
@@ -99,12 +101,13 @@ export class StateRequest extends ServiceRequest {
     this.#options.onResponse?.();
     const grant = this.#grant;
     if (grant === undefined) return;
-    this.#parts.port.end(grant);
+    grant.onResponse();
     this.endPoll();
-    const { failure, open } = grant;
-    const isBuffered = failure === undefined && open.isChanged && head.statusCode < 500;
-    this.#held = { head, chunks: [], bytes: 0, isBuffered };
-    if (failure !== undefined && head.statusCode < 400) this.#replace("stateCall", failure);
+    const isBuffered = grant.open.isChanged && head.statusCode < 500;
+    const held = { head, chunks: [], bytes: 0, isBuffered };
+    this.#held = held;
+    grant.onFailure = (why) => this.#onFailedCall(held, why);
+    if (grant.failure !== undefined) this.#onFailedCall(held, grant.failure);
     else if (!isBuffered) this.#resume?.();
   }
 
@@ -119,6 +122,7 @@ export class StateRequest extends ServiceRequest {
   }
 
   override onEnd(last: Buffer | undefined, rawTrailers: readonly string[]): void {
+    if (this.#grant !== undefined) this.#parts.port.end(this.#grant);
     const held = this.#held;
     if (held === undefined) return super.onEnd(last, rawTrailers);
     if (last !== undefined) this.onData(last);
@@ -222,6 +226,16 @@ export class StateRequest extends ServiceRequest {
     this.#resume = undefined;
   }
 
+  /** Nothing is committed, and the caller gets no complete response that says otherwise. */
+  #onFailedCall(held: Held, why: string): void {
+    held.isBuffered = false;
+    if (held.head.statusCode >= 400) return this.#resume?.();
+    if (this.isCommitted) return this.cut(why);
+    this.#replace("stateCall", why);
+    // The response's head is passed on only with its first bytes, so it can still be replaced.
+    if (this.#isReleased) this.#release();
+  }
+
   #replace(cause: string, why: string): void {
     this.#own = uncommitted(cause, why);
     this.abort();
@@ -230,6 +244,7 @@ export class StateRequest extends ServiceRequest {
   #release(): void {
     const held = this.#held;
     this.#held = undefined;
+    this.#isReleased = true;
     if (!this.mayWrite()) return;
     if (this.#own !== undefined) {
       super.onResponse(this.#own.head);

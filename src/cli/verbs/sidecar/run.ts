@@ -13,6 +13,7 @@ import {
 import { loadHttp } from "../../../directory/server/config/load.ts";
 import { createServerLog, type ServerLog } from "../../../directory/server/process/logging.ts";
 import { type Backend, type FrontOptions, runFront } from "../../sidecar/process.ts";
+import { withLoopbackExempt } from "../../sidecar/state/proxy-settings.ts";
 import { ServiceNode } from "../../sidecar/service-node.ts";
 import type { StopTimes } from "../../sidecar/stop-budget.ts";
 import type { CliContext } from "../../context.ts";
@@ -79,7 +80,8 @@ export function runSidecar(
 ): Promise<void> {
   const [program, ...args] = flags.command;
   const { cwd } = context;
-  const env = { ...context.env, ...(Reflect.get(globalThis, GIVEN_VARIABLES) as object) };
+  const given = { ...context.env, ...(Reflect.get(globalThis, GIVEN_VARIABLES) as object) };
+  const env = flags.state === true && program !== undefined ? withLoopbackExempt(given) : given;
   const timed = { ...flags, stopTimeoutMs: flags.stopTimeout };
   return run(world, context, timed, (parts) => {
     const node = {
@@ -100,6 +102,7 @@ export function runSidecar(
       healthTimeoutMs: flags.healthTimeout,
       drainMs: flags.drain,
       hookTimeoutMs: flags.hookTimeout,
+      env,
       command: program === undefined ? undefined : { program, args, cwd, env, identity },
       check: async () => {
         const found = await readKeyspace(parts, program !== undefined, flags);

@@ -1,0 +1,17 @@
+# Usage: put.py urllib|requests exact|usual URL NAME. Writes a row, and ignores a failure.
+import sys
+from urllib.error import HTTPError
+from urllib.parse import quote
+from urllib.request import Request, urlopen
+
+import requests
+
+client, encoding, url, name = sys.argv[1:]
+row = url + "/rows/" + (quote(name, safe="") if encoding == "exact" else quote(name))
+if client == "requests":
+    requests.put(row, b"value")
+else:
+    try:
+        urlopen(Request(row, b"value", method="PUT"))
+    except HTTPError:
+        pass
