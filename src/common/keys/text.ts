@@ -7,7 +7,7 @@
  * after a space, and the first character of a text that would otherwise be read as one of the forms
  * below). The empty key is the empty text.
  * Read: the same, `\xNN` in either case, any other character as it stands; or, when the text begins
- * with `hex:` or `0x`, an even number of hex digits and nothing else. `-inf` and `+inf` are open
+ * with `hex:`, an even number of hex digits and nothing else. `-inf` and `+inf` are open
  * bounds, never keys: the keys of these four letters are `\x2dinf` and `\x2binf`.
  */
 
@@ -37,8 +37,9 @@ const PLAIN_ASCII = /^[!-[\]-~]+$/;
 const UNPRINTABLE = /^(?:\p{C}|\p{Z}|\p{Default_Ignorable_Code_Point})$/u;
 const COMBINING = /^\p{M}$/u;
 /** What the reader would not take for the characters themselves. */
-const OTHER_FORM = /^(?:hex:|0x|[-+]inf$)/;
-const HEX_FORM = /^(?:hex:|0x)/;
+const OTHER_FORM = /^(?:hex:|[-+]inf$)/;
+/** Not "0x", with which many keys begin as text, such as the addresses of wallets. */
+const HEX_PREFIX = "hex:";
 const LONE_SURROGATE = /[\ud800-\udfff]/u;
 
 /** The one text form of a key. {@link textToKey} gives the same bytes back. */
@@ -54,11 +55,10 @@ export function textToKey(text: string): Result<Bytes, string> {
     const letters = escapeByte(text.charCodeAt(0)) + text.slice(1);
     return failed(`${text} is an open bound; the key of these letters is ${letters}`);
   }
-  const prefix = HEX_FORM.exec(text)?.[0];
-  if (prefix !== undefined) {
-    const bytes = hexToBytes(text.slice(prefix.length));
+  if (text.startsWith(HEX_PREFIX)) {
+    const bytes = hexToBytes(text.slice(HEX_PREFIX.length));
     return bytes === undefined
-      ? failed(`after ${prefix} an even number of hex digits must follow`)
+      ? failed(`after ${HEX_PREFIX} an even number of hex digits must follow`)
       : ok(bytes);
   }
   const surrogate = LONE_SURROGATE.exec(text);

@@ -6,7 +6,7 @@ import { usePolled } from "./api.tsx";
 import { RecentEvents } from "./events.tsx";
 import { KeyspaceHotKeys } from "./hot-keys.tsx";
 import { useLoad } from "./load.tsx";
-import { searchedKey } from "./model/bounds.tsx";
+import { readingNote, searchedKey } from "./model/bounds.tsx";
 import { NodeTable } from "./node-pages.tsx";
 import {
   Command,
@@ -117,6 +117,7 @@ function Search({ cluster, keyspace }: { cluster: Cluster; keyspace: Keyspace })
   const parameter = SEARCH + keyspace.name;
   const text = currentQuery()[parameter] ?? "";
   const key = searchedKey(text, keyspace);
+  const note = readingNote(text, keyspace);
   return (
     <div class="search">
       <input
@@ -132,6 +133,7 @@ function Search({ cluster, keyspace }: { cluster: Cluster; keyspace: Keyspace })
           <Found cluster={cluster} keyspace={keyspace} hex={bytesToHex(key.value)} />
         )}
       </output>
+      {note !== undefined && <small>{note}</small>}
     </div>
   );
 }

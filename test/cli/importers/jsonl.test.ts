@@ -24,7 +24,7 @@ test("ranges are read in any order, with keys in any form, and sorted", () => {
     String.raw`{"start": "m\\xff", "end": null, "owner": "node-2"}`,
     "",
     '  {"end": {"utf8": "b"}, "owner": "node-1"}',
-    '{"start": "0x62", "end": {"hex": "6dff"}}',
+    '{"start": "hex:62", "end": {"hex": "6dff"}}',
   );
   expect(rangeTexts(map)).toEqual([
     "[-inf, b) node-1 @4",
@@ -64,7 +64,7 @@ test.each([
   [String.raw`{"owner": "a", "own\u0065r": "c"}`, "line 1: a field occurs twice"],
   ['{"end": {"hex": "61", "hex": "62"}}', "line 1: a field occurs twice"],
   ['{"start": 5}', 'line 1: "start": a key is a string, {"utf8": ...} or {"hex": ...}'],
-  ['{"end": "0xq"}', 'line 1: "end": after 0x an even number of hex digits must follow'],
+  ['{"end": "hex:q"}', 'line 1: "end": after hex: an even number of hex digits must follow'],
   ['{"owner": 7}', 'line 1: "owner": must be a string'],
   ['{"owner": ""}', 'line 1: "owner": an owner\'s name is not empty'],
   ['{"owner": "a b"}', 'line 1: "owner": an owner\'s name has no spaces and no controls'],

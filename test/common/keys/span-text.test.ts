@@ -24,7 +24,7 @@ test.each([
   [span("a.b", "c.d"), "[a.b, c.d)", "a.b..c.d"],
   [span(".a.", "b.."), "[.a., b..)", String.raw`\x2ea\x2e..b\x2e\x2e`],
   [span("a, b", "c,d"), String.raw`[a\x2c b, c,d)`, "a, b..c,d"],
-  [span("-inf", "0x"), String.raw`[\x2dinf, \x30x)`, String.raw`\x2dinf..\x30x`],
+  [span("-inf", "hex:"), String.raw`[\x2dinf, \x68ex:)`, String.raw`\x2dinf..\x68ex:`],
 ])("%j is shown as %s and written %s", (value, text, argument) => {
   expect(spanToText(value)).toBe(text);
   expect(spanToArgument(value)).toBe(argument);
@@ -55,7 +55,7 @@ test("different spans have different texts", async () => {
 
 test("-inf on the left and +inf on the right are open sides", () => {
   expect(textToSpan("-inf..+inf")).toEqual({ ok: true, value: WHOLE_SPAN });
-  expect(textToSpan("0x..b")).toEqual({
+  expect(textToSpan("hex:..b")).toEqual({
     ok: true,
     value: { startKey: EMPTY_BYTES, endKey: utf8ToBytes("b") },
   });
@@ -69,7 +69,7 @@ test.each([
   ["a..a", "the span's start equals its end: it holds no key"],
   ["b..a", "the span's start is above its end: it holds no key"],
   ["a..hex:", "the span's start is above its end: it holds no key"],
-  ["..0x", "the span's start equals its end: it holds no key"],
+  ["..hex:", "the span's start equals its end: it holds no key"],
   [
     "+inf..",
     String.raw`start of the span: +inf is an open bound; the key of these letters is \x2binf`,
@@ -78,7 +78,7 @@ test.each([
     "..-inf",
     String.raw`end of the span: -inf is an open bound; the key of these letters is \x2dinf`,
   ],
-  ["a..0x6", "end of the span: after 0x an even number of hex digits must follow"],
+  ["a..hex:6", "end of the span: after hex: an even number of hex digits must follow"],
 ])("the span %j is refused: %s", (text, error) => {
   expect(textToSpan(text)).toEqual({ ok: false, error });
 });

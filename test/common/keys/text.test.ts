@@ -75,7 +75,7 @@ test.each([
   ["cc8165", String.raw`\xcc\x81e`],
   ["00cc81", String.raw`\x00\xcc\x81`],
   ["6865783a3631", String.raw`\x68ex:61`],
-  ["307836", String.raw`\x30x6`],
+  ["307836", "0x6"],
   ["2d696e66", String.raw`\x2dinf`],
   ["2b696e66", String.raw`\x2binf`],
   ["2d696e6661", "-infa"],
@@ -86,8 +86,9 @@ test.each([
 test.each([
   ["hex:6162", "6162"],
   ["hex:", ""],
-  ["0x6162", "6162"],
-  ["0xAbCd", "abcd"],
+  ["hex:AbCd", "abcd"],
+  ["0xCAFE", "307843414645"],
+  [String.raw`\x30x6`, "307836"],
   [String.raw`\xAB\xab`, "abab"],
   [String.raw`\x5c`, "5c"],
   [String.raw`\\x61`, "5c783631"],
@@ -100,8 +101,8 @@ test.each([
 
 test.each([
   ["hex:616", "after hex: an even number of hex digits must follow"],
-  ["0xyz", "after 0x an even number of hex digits must follow"],
-  ["0x61 ", "after 0x an even number of hex digits must follow"],
+  ["hex:yz", "after hex: an even number of hex digits must follow"],
+  ["hex:61 ", "after hex: an even number of hex digits must follow"],
   ["-inf", String.raw`-inf is an open bound; the key of these letters is \x2dinf`],
   ["+inf", String.raw`+inf is an open bound; the key of these letters is \x2binf`],
   ["a\\", String.raw`byte 2: after a backslash comes \ or xNN (two hex digits)`],

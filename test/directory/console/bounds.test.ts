@@ -5,6 +5,7 @@ import * as cli from "../../../src/cli/render/keys.ts";
 import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import {
   boundText,
+  readingNote,
   searchedKey,
   shortened,
   shortSpanText,
@@ -50,6 +51,19 @@ test("a keyspace of given hash tokens is searched by the decimal form that it sh
   expect(hexOf("hex:4000000000000000", "GIVEN")).toBe("4000000000000000");
   expect(hexOf("alice", "GIVEN")).toMatch(/decimal/);
   expect(hexOf("12", "XXH64")).toBe("3132");
+  expect(hexOf("0xCAFE", "XXH64")).toBe("307843414645");
+});
+
+test("the search says when it has not taken a text as it stands", () => {
+  const noteOf = (text: string) => readingNote(text, { hashFunction: "XXH64" });
+  expect([noteOf("0xCAFE"), noteOf("é"), noteOf("hex:0")]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
+  expect(noteOf("hex:00")).toContain(String.raw`type \x68ex:00`);
+  expect(noteOf(String.raw`a\x41`)).toContain(String.raw`type a\\x41`);
+  expect(readingNote("12", { hashFunction: "GIVEN" })).toBeUndefined();
 });
 
 test("a long text loses its middle and no half of a character, and the longest name stays", () => {

@@ -1,9 +1,15 @@
 // The bounds that the JSON API sends, as the CLI prints them.
 // The modules of this folder use neither the DOM nor Preact, so their tests need no browser.
-import { type Bytes, EMPTY_BYTES, hexToBytes } from "../../../common/base/bytes.ts";
+import {
+  type Bytes,
+  bytesEqual,
+  EMPTY_BYTES,
+  hexToBytes,
+  utf8ToBytes,
+} from "../../../common/base/bytes.ts";
 import { ok, type Result } from "../../../common/base/result.ts";
 import * as shared from "../../../common/keys/bound-text.ts";
-import { textToKey } from "../../../common/keys/text.ts";
+import { keyToText, textToKey } from "../../../common/keys/text.ts";
 import { textToToken, tokenToKey } from "../../../common/keys/token.ts";
 import type { Key, Keyspace, Span } from "../records.tsx";
 
@@ -46,6 +52,18 @@ export function searchedKey(
   if (hashFunction !== "GIVEN" || text.startsWith("hex:")) return textToKey(text);
   const token = textToToken(text);
   return token.ok ? ok(tokenToKey(token.value)) : token;
+}
+
+/** Set if the search has read the text as a notation for other bytes, which a user may not mean. */
+export function readingNote(
+  text: string,
+  keyspace: Pick<Keyspace, "hashFunction">,
+): string | undefined {
+  const key = searchedKey(text, keyspace);
+  const letters = utf8ToBytes(text);
+  if (keyspace.hashFunction === "GIVEN" || !key.ok || bytesEqual(key.value, letters))
+    return undefined;
+  return `Read as escaped bytes. For the key with these characters, type ${keyToText(letters)}`;
 }
 
 function bytesOf(key: Key | undefined): Bytes | undefined {
