@@ -3,6 +3,7 @@
  * names and values, which preserves their order, letter case and repeats.
  */
 
+import { randomUUID } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
 import type { Span } from "../../common/base/span.ts";
@@ -67,6 +68,8 @@ export function contextHeaders(context: RequestContext): AddedHeaders {
     "cadastre-key": keyToHeader(context.keyBytes),
     "cadastre-epoch": String(epoch),
     "cadastre-operation": context.operationId,
+    // By this, the SQL fence tells a request's second transaction from a repeat of its first.
+    "cadastre-attempt": randomUUID(),
     "cadastre-position": hex(context.position),
     "cadastre-span": SPAN_TEXTS.get(span) ?? spanToText(span),
   };

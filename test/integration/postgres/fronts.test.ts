@@ -42,8 +42,10 @@ test("the middleware's context and the proxy's headers name the same operation a
     },
   );
   let toldCluster: unknown;
+  const attempts = new Set<unknown>();
   const withSql = express().use(async ({ headers }, response) => {
     toldCluster = headers["cadastre-cluster"];
+    attempts.add(headers["cadastre-attempt"]);
     await connection.query("CALL cadastre.raise_epoch($1)", [headers]);
     await connection.query("BEGIN");
     const { rows } = await connection.query("SELECT cadastre.enter($1) AS stored", [headers]);
@@ -67,6 +69,7 @@ test("the middleware's context and the proxy's headers name the same operation a
   expect([await send(app, "x"), await send(app, "x")]).toEqual([1, 1]);
   expect(await send(proxy, "x")).toEqual({ stored: "1" });
   expect([await send(proxy, "y"), await send(app, "y")]).toEqual([{ stored: null }, 77]);
+  expect(attempts.size).toBe(2);
   const pay = (id: string, amount: string) => send(app, id, "POST", amount);
   expect([await pay("p", "10"), await pay("p", "99"), await pay("p", "10")]).toEqual([2, 409, 2]);
   // The SQL routines store no digest.

@@ -32,9 +32,9 @@ describe("a trial", () => {
     };
     const raised = newPool().query("CALL cadastre.raise_epoch($1)", [headers]);
     await expect(raised).rejects.toMatchObject({ code: "YC002" });
-    await admin.query("DROP FUNCTION cadastre.version_4");
+    await admin.query("DROP FUNCTION cadastre.version_5");
     await expectInTurn([trial(), REFUSED]);
-    expect(await countOf("pg_proc WHERE proname = 'version_4'")).toBe(0);
+    expect(await countOf("pg_proc WHERE proname = 'version_5'")).toBe(0);
   });
 
   test("uses an empty database, and a copy after the call that its refusal names", async () => {

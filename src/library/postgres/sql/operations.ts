@@ -15,7 +15,7 @@ import { AGE_MARGIN_MS, digestOf } from "../../request/operation.ts";
  */
 export const APPLICATION_ROUTE = "\0application";
 
-/** On average, each transaction can delete ten expired rows, and adds at most two. */
+/** On average, each transaction can delete ten expired rows, and adds at most three. */
 export const SWEEP_CHANCE = 0.01;
 export const SWEEP = `DELETE FROM cadastre.operations WHERE id = ANY (ARRAY(
       SELECT id FROM cadastre.operations WHERE expires_at < now()
@@ -153,6 +153,32 @@ END`;
 export const FINISH_ON_OLD_SCHEMA: string = `WITH related AS (${keepRelatedSql("$2::bigint")}
   RETURNING 1) SELECT cadastre.finish($1, $2) FROM (SELECT count(*) FROM related) done`;
 
+/**
+ * A repeat has another `cadastre-attempt`. So a second transaction with the same one is new work,
+ * which would be skipped as a repeat of the first. A row of its own notes each attempt, also one
+ * that only gets the stored result. The library does not send the header, and checks this itself.
+ */
+const NOTE_ATTEMPT = `
+  IF coalesce(scope, '') = '' AND headers ->> 'cadastre-attempt' IS NOT NULL THEN
+    attempt := sha256(convert_to(jsonb_build_array(
+      cadastre.header(headers, 'attempt', '^[!-~]+$'), headers ->> 'cadastre-keyspace',
+      headers ->> 'cadastre-key', headers ->> 'cadastre-operation', headers ->> 'cadastre-route'
+    )::text, 'UTF8'));
+    INSERT INTO cadastre.operations VALUES (attempt, '', now() + interval '1 hour')
+    ON CONFLICT DO NOTHING;
+    IF NOT FOUND THEN
+      RAISE SQLSTATE 'YC006' USING MESSAGE =
+        'this request has already committed a transaction; give each its own scope, or leave out '
+        'cadastre-attempt when you repeat one whose COMMIT got no answer';
+    END IF;
+  END IF;`;
+/** `finish` makes the related rows last as long as the result. */
+const KEEP_ATTEMPT = `
+  IF attempt IS NOT NULL AND stored IS NULL THEN
+    PERFORM set_config('cadastre.related', array_append(
+      nullif(current_setting('cadastre.related', true), '')::bytea[], attempt)::text, true);
+  END IF;`;
+
 export const OPERATION_ROUTINES: string = `
 -- Returns NULL if the work has to be done, and otherwise the result that was stored for it.
 CREATE OR REPLACE FUNCTION cadastre.enter(
@@ -160,6 +186,7 @@ CREATE OR REPLACE FUNCTION cadastre.enter(
 ) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
   stored text;
+  attempt bytea;
 BEGIN
   PERFORM set_config('idle_in_transaction_session_timeout', timeout_ms::text, true),
     set_config('statement_timeout', timeout_ms::text, true),
@@ -167,8 +194,8 @@ BEGIN
     set_config('cadastre.operation', 'none', true);
   PERFORM cadastre.check_epoch(headers);
   IF read_only THEN SET LOCAL transaction_read_only = on; END IF;
-  IF read_only OR headers ->> 'cadastre-operation' IS NULL THEN RETURN NULL; END IF;
-${claimSql(WITH_COLUMN)}
+  IF read_only OR headers ->> 'cadastre-operation' IS NULL THEN RETURN NULL; END IF;${NOTE_ATTEMPT}
+${claimSql(WITH_COLUMN)}${KEEP_ATTEMPT}
   RETURN stored;
 END $$;
 

@@ -65,8 +65,11 @@ CREATE FUNCTION cadastre.version_3() RETURNS void LANGUAGE sql AS '';`;
 const VERSION_4 = `
 CREATE FUNCTION cadastre.version_4() RETURNS void LANGUAGE sql AS '';`;
 
+const VERSION_5 = `
+CREATE FUNCTION cadastre.version_5() RETURNS void LANGUAGE sql AS '';`;
+
 /** A change to a routine needs a new entry too, which creates a function such as `version_3`. */
-const MIGRATIONS = [VERSION_1, VERSION_2, VERSION_3, VERSION_4];
+const MIGRATIONS = [VERSION_1, VERSION_2, VERSION_3, VERSION_4, VERSION_5];
 export const SCHEMA_VERSION: number = MIGRATIONS.length;
 
 const SHARE_GRANTS = `

@@ -74,6 +74,7 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
       "cadastre-key": ["apple"],
       "cadastre-epoch": [`${epoch}`],
       "cadastre-position": ["6170706c65"],
+      "cadastre-attempt": [expect.stringMatching(/^[!-~]+$/)],
       "cadastre-cluster": [expect.stringMatching(/^[\w.-]+$/)],
     });
     expect(request.rawHeaders.join()).not.toMatch(/evil|,999,|cadastre-(node|hops)/);
