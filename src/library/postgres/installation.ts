@@ -25,7 +25,8 @@ const LACKS = [
     "caller or age for other languages",
   "a scope does not replace the route for other languages and release 0.4.0",
   "it does not tell two restores apart, and lets in a trial of other languages and release 0.6.0",
-  "it skips a request's second transaction without a scope for other languages",
+  "for other languages it skips a request's second transaction without a scope, and does not " +
+    "tell the callers of nested writes apart",
 ];
 
 export interface InstalledSchema {

@@ -29,6 +29,7 @@ import {
   SWEEP,
   SWEEP_CHANCE,
 } from "./sql/operations.ts";
+import { SCHEMA_VERSION } from "./sql/schema.ts";
 import { literal } from "./sql/text.ts";
 
 const RAISED_TOKENS_MAX = 100_000;
@@ -116,8 +117,7 @@ function enterSql(plan: Plan, version: number): string {
   const [headers, scope] = [headersSql(plan), literal(plan.scope)];
   const rest = `${scope}, ${literal(plan.readOnly)}, ${literal(plan.timeoutMs)}`;
   const columns = ISOLATION + versionCheck(version);
-  const isClaimOutdated = version === 1 || (version === 2 && plan.scope !== "");
-  if (!isClaimOutdated || !plan.isDeduplicated) {
+  if (version >= SCHEMA_VERSION || !plan.isDeduplicated) {
     return `SELECT cadastre.enter(${headers}, ${rest}) AS stored, ${columns}`;
   }
   return `SELECT cadastre.enter(${headers} - 'cadastre-operation', ${rest}), ${columns};

@@ -102,11 +102,18 @@ export function testRoutes(): void {
   });
 }
 
+/** The caller of a nested write begins with a digest of its handler's caller. */
+const FOR_ANN = `library:for-${"a".repeat(22)}`;
+
 export function testRefusals(): void {
   test.each([
     ["outside:ann", "outside:ann", 1],
     ["outside:ann", "library:ann", 1],
     ["library:ann", "library:bob", 1],
+    ["library:ann", "library:none", "EXPIRED_ID"],
+    [`${FOR_ANN}-old`, `${FOR_ANN}-new`, 1],
+    ["library:old", `${FOR_ANN}-new`, 1],
+    [`${FOR_ANN}-old`, `library:for-${"b".repeat(22)}-old`, "EXPIRED_ID"],
     ["outside:ann", undefined, 1],
     [undefined, "outside:ann", 1],
     ["outside:ann", "outside:none", "EXPIRED_ID"],

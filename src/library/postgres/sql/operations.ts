@@ -7,7 +7,7 @@
  * With a scope, all routes count as one, except for the application's (decision 0068).
  */
 
-import { AGE_MARGIN_MS, digestOf } from "../../request/operation.ts";
+import { AGE_MARGIN_MS, digestOf, FOR_PARENT } from "../../request/operation.ts";
 
 /**
  * The route of every id that the application passes. Without one, a caller who sent the same id to
@@ -29,6 +29,12 @@ export const KEEP_BODY = `INSERT INTO cadastre.operations
 
 const REFUSE_AGE = `RAISE SQLSTATE 'YC004' USING MESSAGE =
       'this repeat is older than the stored results; read the data to see whether it ran';`;
+
+/** The rule of `isSameCaller` for programs, whose nested writes belong to the handler's caller. */
+const PARENT = `'^${FOR_PARENT}(.{22}).'`;
+const IS_SAME_PROGRAM = `
+      its_caller LIKE 'library:%' AND my_caller LIKE 'library:%' AND my_caller <> 'library:none'
+      AND (substring(its_caller, ${PARENT}) = substring(my_caller, ${PARENT})) IS NOT FALSE`;
 
 const WITH_COLUMN = {
   values: "operation, '', now() + interval '1 day', my_origin",
@@ -106,7 +112,7 @@ BEGIN
       END IF;
     END IF;
     its_caller := nullif(split_part(its_origin, ' ', 2), '');
-    IF its_caller <> my_caller AND NOT (its_caller LIKE 'library:%' AND my_caller LIKE 'library:%')
+    IF its_caller <> my_caller AND NOT (${IS_SAME_PROGRAM})
       AND (split_part(its_caller, ':', 2) <> split_part(my_caller, ':', 2)
         OR my_caller LIKE '%:none')
     THEN
