@@ -2,26 +2,39 @@
 
 docs/build/routing-tier.md has the commands, and explains the rules.
 """
-import bisect, itertools, json, os, queue, random, sys, threading, time, uuid
+import base64, bisect, hashlib, hmac, itertools, json, os, queue, random, re, sys, threading, time, uuid
 from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection, HTTPException
+from pathlib import Path
 from urllib.parse import quote
 
 import grpc, xxhash
-from cadastre.v1.directory_pb2 import LookupRequest, LookupResponse, WatchFrame, WatchRequest
+from cadastre.v1.directory_pb2 import (
+    GetCallerSecretResponse, LookupRequest, LookupResponse, WatchFrame, WatchRequest)
 
 LOCAL = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420"
 ENDPOINTS = (os.environ.get("CADASTRE_ENDPOINTS") or LOCAL).split(",")
+CREDENTIALS = os.environ.get("CADASTRE_CREDENTIALS")  # A file of `cadastre certs`, for TLS.
 OPTIONS = [
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_reconnect_backoff_ms", 1000),
     ("grpc.use_local_subchannel_pool", 1),  # Otherwise a new channel reuses a dead connection.
 ]
-channels = {endpoint: grpc.insecure_channel(endpoint, OPTIONS) for endpoint in ENDPOINTS}
 STALE = {"NOT_OWNER", "STALE_EPOCH", "WRONG_NODE", "LOST_AUTHORITY", "UNTRUSTED"}
 BUSY = {"TRANSIENT", "OVERLOADED", "UNCERTAIN"}
 LOOKUPS = threading.Semaphore(4)  # A hot range that moves must not flood the servers.
 ranges, addresses, cluster_id = [], {}, ""  # Only the watch writes these.
+secret = ""  # The keyspace's caller secret.
+
+
+def dial(endpoint):
+    if not CREDENTIALS:
+        return grpc.insecure_channel(endpoint, OPTIONS)
+    pem = Path(CREDENTIALS).read_bytes()
+    return grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(pem, pem, pem), OPTIONS)
+
+
+channels = {endpoint: dial(endpoint) for endpoint in ENDPOINTS}
 
 
 def position_of(key):
@@ -56,7 +69,7 @@ def read(stream, inbox):
 def watch(keyspace):
     request = WatchRequest(keyspace=keyspace, with_addresses=True, several_shards=True)
     for endpoint in itertools.cycle(ENDPOINTS):
-        server, inbox, frames = grpc.insecure_channel(endpoint, OPTIONS), queue.SimpleQueue(), []
+        server, inbox, frames = dial(endpoint), queue.SimpleQueue(), []
         stream = server.unary_stream("/cadastre.v1.Directory/Watch")(request.SerializeToString())
         threading.Thread(target=read, args=[stream, inbox], daemon=True).start()
         with suppress(queue.Empty):
@@ -73,15 +86,33 @@ def watch(keyspace):
         time.sleep(random.uniform(0.1, 0.5))
 
 
-def lookup(**fields):
-    endpoint, request = random.choice(ENDPOINTS), LookupRequest(**fields).SerializeToString()
-    call = channels[endpoint].unary_unary("/cadastre.v1.Directory/Lookup")
+def ask(method, request):
+    endpoint = random.choice(ENDPOINTS)
     try:
-        return LookupResponse.FromString(call(request, timeout=1))
+        return channels[endpoint].unary_unary(f"/cadastre.v1.Directory/{method}")(request, timeout=1)
     except grpc.RpcError as error:
         if error.code().name == "DEADLINE_EXCEEDED":  # The network may have dropped the connection.
-            channels[endpoint] = grpc.insecure_channel(endpoint, OPTIONS)
+            channels[endpoint] = dial(endpoint)
         raise
+
+
+def lookup(**fields):
+    return LookupResponse.FromString(ask("Lookup", LookupRequest(**fields).SerializeToString()))
+
+
+def fetch_secret(keyspace):
+    global secret
+    answer = GetCallerSecretResponse.FromString(ask("GetCallerSecret", b""))
+    if answer.secret:
+        secret = hmac.new(answer.secret.encode(), keyspace.encode(), "sha256").hexdigest()
+    else:  # Our credentials are limited to some keyspaces.
+        secret = next(one.secret for one in answer.keyspaces if one.keyspace == keyspace)
+
+
+def proof_of(key, operation):
+    escaped = re.sub("%..", lambda escape: escape[0].lower(), quote(key, safe=""))
+    digest = hashlib.sha256(f"{secret} {escaped} {operation} library".encode()).digest()
+    return base64.urlsafe_b64encode(digest)[:22].decode()
 
 
 def start(keyspace):
@@ -90,6 +121,7 @@ def start(keyspace):
         time.sleep(0.05)
     while True:
         try:
+            fetch_secret(keyspace)
             found = lookup(keyspace=keyspace, key=b"abc", hash_key=True)
             if found.position.hex() == "c4bc2cf5ad770999":
                 return
@@ -109,7 +141,7 @@ def route(position, refused_epoch):
         print("lookup:", position.hex(), flush=True)
         with ExitStack() as afterwards, suppress(grpc.RpcError):
             afterwards.callback(LOOKUPS.release)
-            found = lookup(keyspace=cached.keyspace, key=position).route
+            found = lookup(keyspace=cached.keyspace, key=position, is_position=True).route
             return found.descriptor, found.addresses
     return cached, addresses.get((cached.owner.node_id, cached.owner.incarnation))
 
@@ -120,7 +152,8 @@ def send(key, method, url, body):
     while time.monotonic() < deadline:
         to, at = route(position_of(key), refused_epoch)
         claim = dict(cluster=cluster_id, keyspace=to.keyspace, key=quote(key, safe=""),
-                     node=to.owner.node_id, epoch=to.epoch, operation=operation)
+                     node=to.owner.node_id, epoch=to.epoch, operation=operation,
+                     proof=proof_of(key, operation))
         if may_have_run:  # The age marks a repeat, which the owner runs only if that is harmless.
             claim["age"] = 1 + int(1000 * (time.monotonic() - started))
         headers = {f"cadastre-{name}": str(value) for name, value in claim.items()}
@@ -133,10 +166,15 @@ def send(key, method, url, body):
                     response = node.getresponse()
                     answer = response.read()
                 is_final = "cadastre-answered" in response.headers
-                reason = None if is_final else json.loads(answer)["error"]["reason"]
+                error = {"reason": None} if is_final else json.loads(answer)["error"]
+                reason = error["reason"]
                 may_have_run = was_unknown or reason == "UNCERTAIN"
                 if reason in STALE:
                     refused_epoch = to.epoch
+                elif reason == "DENIED" and error["metadata"].get("cause") == "noProof":
+                    refused_epoch = to.epoch  # After a restore, the secret and the route are old.
+                    with LOOKUPS, suppress(grpc.RpcError):
+                        fetch_secret(to.keyspace)
                 elif reason not in BUSY:
                     return response.status, answer
         time.sleep(random.uniform(pause / 2, pause))

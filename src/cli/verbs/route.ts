@@ -94,10 +94,13 @@ async function showRoute(
     const { position, hashedKey } = placeKey(key, keyspace, options, "KEY");
     const { atRevision: revision, at: timeMs } = options;
     if ((revision ?? timeMs) !== undefined) {
-      const request = { keyspace: name, key: position, revision, timeMs };
+      const request = { keyspace: name, key: position, isPosition: true, revision, timeMs };
       return printPastRoute(context, keyspace, await client.directory.lookupAt(request, call));
     }
-    const answer = await client.directory.lookup({ keyspace: name, key: position, read }, call);
+    const answer = await client.directory.lookup(
+      { keyspace: name, key: position, isPosition: true, read },
+      call,
+    );
     const { descriptor, addresses, intendedNodeId, intendedReplicas } = answer.route;
     context.print({
       json: () => ({

@@ -46,6 +46,17 @@ export function upgradeNeededText(
     : `${cause}, held by ${hold}; restart without that setting once you need no rollback`;
 }
 
+// The fleet version (law 63). The cluster version counts only servers, and nodes are upgraded after
+// it has risen. So what the last release's nodes and clients could not read or honour begins at
+// this second number. It counts as the cluster version does, and is never above it.
+
+/** That of every cluster and every node that states none. */
+export const FIRST_FLEET_VERSION = 8;
+/** From this version on, servers and routers refuse unmarked bytes in a hash keyspace's lookup. */
+export const MARKED_LOOKUPS_VERSION = 9;
+/** What this release's nodes report. It is not released yet, so it may still grow. */
+export const SUPPORTED_FLEET_VERSION: number = MARKED_LOOKUPS_VERSION;
+
 /** The replication protocol of storage nodes that keep law 38. Earlier nodes state none. */
 export const COPIES_PROTOCOL = 2;
 /** Stands for the protocol of a node that copies with its store's own tool (law 53). */

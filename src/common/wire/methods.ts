@@ -10,6 +10,7 @@ import * as balancer from "./rpcs/balancer.ts";
 import * as bounds from "./rpcs/bounds.ts";
 import * as callerSecret from "./rpcs/cluster/caller-secret.ts";
 import * as dataPasses from "./rpcs/cluster/data-passes.ts";
+import * as fleet from "./rpcs/cluster/fleet.ts";
 import * as grantEach from "./rpcs/grant-each.ts";
 import * as grants from "./rpcs/grants.ts";
 import * as history from "./rpcs/history.ts";
@@ -39,6 +40,7 @@ type Exports = typeof backups &
   typeof bounds &
   typeof callerSecret &
   typeof dataPasses &
+  typeof fleet &
   typeof grantEach &
   typeof grants &
   typeof imports &
@@ -69,6 +71,7 @@ const EXPORTS: Exports = {
   ...bounds,
   ...callerSecret,
   ...dataPasses,
+  ...fleet,
   ...grantEach,
   ...grants,
   ...imports,

@@ -4,6 +4,7 @@
  */
 
 import { FIRST_SHARD, type GroupId, type Revision } from "../../common/base/brands.ts";
+import { FIRST_FLEET_VERSION } from "../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { nameToken, parseNameToken } from "../server/features/directory/lists.ts";
 import type {
@@ -57,6 +58,10 @@ export class KeyspaceList {
   /** Of the root; 0: there is no copy yet. */
   get revision(): Revision {
     return this.#copy?.header.revision ?? (0 as Revision);
+  }
+
+  get fleetVersion(): number {
+    return this.#copy?.fleetVersion ?? FIRST_FLEET_VERSION;
   }
 
   /** The metadata shards in use. */

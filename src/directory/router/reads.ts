@@ -19,6 +19,7 @@ import {
   answerBatch,
   answerLookup,
   type LookupSource,
+  meansPosition,
 } from "../server/features/directory/lookups.ts";
 import { costOfRecords, ReadSlices } from "../server/groups/read-slices.ts";
 import type * as api from "../../common/wire/api.ts";
@@ -88,7 +89,7 @@ export class RouterReads {
       cost: 1,
       // Without the group it is batched with others, and the server finds the shard again.
       ask: (one, options) =>
-        this.#upstream.client.directory.lookup({ ...one, group: undefined }, options),
+        this.#upstream.client.directory.lookup({ ...this.#marked(one), group: undefined }, options),
       fromCopy: (mirror, keyspace) => {
         const source = this.#sourceOf(mirror, keyspace);
         return source && answerLookup(source, request);
@@ -103,7 +104,8 @@ export class RouterReads {
     return this.#read(request, context, {
       keys: request.keys.length,
       cost: costOfRecords(request.keys.length),
-      ask: this.#upstream.client.directory.lookupBatch,
+      ask: (one, options) =>
+        this.#upstream.client.directory.lookupBatch(this.#marked(one), options),
       fromCopy: (mirror, keyspace) => {
         const source = this.#sourceOf(mirror, keyspace);
         return source && answerBatch(source, request);
@@ -184,6 +186,11 @@ export class RouterReads {
     return keyspaces.page(request, isPresent);
   }
 
+  /** The library would otherwise refuse an older client's unmarked positions. */
+  #marked<Request extends api.LookupRequest | api.LookupBatchRequest>(request: Request): Request {
+    return { ...request, isPosition: meansPosition(request, this.#relay.keyspaces.fleetVersion) };
+  }
+
   #sourceOf(
     mirror: Mirror,
     { held, keyspaceId, ranges }: RangeSource<Mirrored>,
@@ -194,6 +201,7 @@ export class RouterReads {
     return {
       stamp: this.#stamp(mirror),
       hashFunction,
+      fleetVersion: this.#relay.keyspaces.fleetVersion,
       held,
       ranges,
       toRoute: (r) => mirror.routeTo(r),

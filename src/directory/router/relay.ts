@@ -292,7 +292,10 @@ export class Relay {
     deadlineMs: number,
   ): Promise<Result<Revision, Refusal>> {
     const { client, signal } = this.#options;
-    const call = client.directory.lookup({ keyspace, key: span.startKey }, { deadlineMs, signal });
+    const call = client.directory.lookup(
+      { keyspace, key: span.startKey, isPosition: true },
+      { deadlineMs, signal },
+    );
     const answer = await relayedAnswer(call);
     if (!answer.ok) return answer;
     // The keyspace may have been deleted, and created again in another shard.

@@ -175,7 +175,10 @@ async function lacksBoundary(
   try {
     for (let from = 0; from < all.length; from += KEYS_PER_LOOKUP) {
       const keys = all.slice(from, from + KEYS_PER_LOOKUP);
-      const { routes } = await client.directory.lookupBatch({ keyspace, keys }, { signal });
+      const { routes } = await client.directory.lookupBatch(
+        { keyspace, keys, isPosition: true },
+        { signal },
+      );
       const startsRange = (key: Bytes): boolean =>
         routes.some(({ descriptor }) => compareBytes(descriptor.span.startKey, key) === 0);
       if (!keys.every(startsRange)) return true;

@@ -67,7 +67,11 @@ export class Operator {
 
   async #split(): Promise<string> {
     const splitKey = Buffer.from(keyOfRank(this.#prng.nextInteger(0, 675)));
-    const { route } = await this.#client.directory.lookup({ keyspace: KEYSPACE, key: splitKey });
+    const { route } = await this.#client.directory.lookup({
+      keyspace: KEYSPACE,
+      key: splitKey,
+      isPosition: true,
+    });
     const { group } = route.descriptor;
     await this.#client.ownership.splitRange({
       group,

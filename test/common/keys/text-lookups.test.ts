@@ -18,7 +18,7 @@ test("a lookup of a string of eight bytes finds the range that routes use", asyn
 
 test.each([
   ["apple", /INVALID/],
-  ["user-100", /set hashKeys/],
+  ["user-100", /hashKeys or isPosition/],
 ])("a batch of %s and a position is refused", async (text, words) => {
   const world = new World();
   await world.keyspace({ kind: "hash", partitions: 64 });

@@ -268,7 +268,9 @@ test.each([LOCAL, LINEARIZABLE])("a router hashes keys as a server does: %o", as
   const { directory } = connect();
   const asked = { keyspace: "ring", key: Buffer.from("abc"), read };
   const position = Uint8Array.from(Buffer.from("c4bc2cf5ad770999", "hex"));
-  const { route } = await cluster.result(directory.lookup({ ...asked, key: position }));
+  const { route } = await cluster.result(
+    directory.lookup({ ...asked, key: position, isPosition: true }),
+  );
   const one = directory.lookup({ ...asked, hashKey: true });
   expect(await cluster.result(one)).toMatchObject({ route, position });
   const { key, ...shared } = asked;

@@ -150,7 +150,7 @@ class Lane {
   }
 
   async #present(): Promise<Descriptor> {
-    const request = { keyspace: this.#keyspace, key: new Uint8Array(1) };
+    const request = { keyspace: this.#keyspace, key: new Uint8Array(1), isPosition: true };
     const { route } = await client.directory.lookup(request, PATIENT);
     return route.descriptor;
   }

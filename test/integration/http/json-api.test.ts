@@ -81,7 +81,8 @@ test("a key of eight bytes is never taken for a position unless the query says s
   ]) {
     expect(await rangeIdsOf(query), query).toBe(owner);
   }
-  expect(await rangeIdsOf(`lookup?key.hex=${hex}`)).toContain("add hashKey=true for a key");
+  expect(await rangeIdsOf(`lookup?key.hex=${hex}`)).toContain("hashKey or isPosition");
+  expect(await rangeIdsOf(`lookup?key.hex=${hex}&isPosition=true`)).toBe(other);
   expect((await get(`directory/lookup?keyspace=users&key.hex=${hex}`)).status).toBe(200);
 });
 

@@ -51,7 +51,11 @@ test("route and the client library agree with the nodes of Redis that served the
   try {
     for (const { key, address } of REDIS_KEYS) {
       const position = positionOf("crc16-redis", key);
-      const { route } = await client.directory.lookup({ keyspace: "slots", key: position });
+      const { route } = await client.directory.lookup({
+        keyspace: "slots",
+        key: position,
+        isPosition: true,
+      });
       expect(route.intendedNodeId).toBe(idOf(address));
     }
   } finally {

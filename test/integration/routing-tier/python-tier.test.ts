@@ -5,13 +5,15 @@ import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { readClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
+import { connect } from "../../../src/index.ts";
 import { codeBlocks } from "../../docs/markdown.ts";
 import { readPage } from "../../docs/pages.ts";
-import { ROOT } from "../../kit/processes/builds.ts";
-import { startProgram, versionLine } from "../../kit/processes/child.ts";
+import { BINARY, ROOT } from "../../kit/processes/builds.ts";
+import { outputOf, start, startProgram, versionLine } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { freePorts } from "../../kit/processes/ports.ts";
+import { freeClusterPort, freePorts } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../kit/there.ts";
 import { startRelay } from "../net/relay.ts";
@@ -28,6 +30,7 @@ async function startTier(
   keyspace: string,
   edit = (source: string) => source,
   endpoints = cluster.endpoints.join(),
+  credentials = "",
 ) {
   const python = ["python3", "/usr/bin/python3"].find(
     (one) => versionLine(one, ["-c", "import grpc, google.protobuf, xxhash"]) !== undefined,
@@ -41,7 +44,7 @@ async function startTier(
     cwd,
     env: { ...process.env, PROTO: path.join(ROOT, "proto") },
   });
-  const env = { CADASTRE_ENDPOINTS: endpoints };
+  const env = { CADASTRE_ENDPOINTS: endpoints, CADASTRE_CREDENTIALS: credentials };
   const running = startProgram(python, ["tier.py", `${port}`, keyspace], { cwd, env });
   onTestFinished(async () => void (await running.stop("SIGKILL")));
   await running.says("listening");
@@ -93,6 +96,36 @@ test("each signal is retried under one id, and only a stale route is looked up",
     ids.clear();
     const { status } = await fetch(`http://127.0.0.1:${tier.port}/tenants/k`);
     await expect.poll(() => [status, tier.lookupCount(), ids.size]).toEqual([...expected, 1]);
+  }
+});
+
+test("in a cluster that requires TLS it sends a proof, and renews a refused one", async () => {
+  const cwd = freshFolder();
+  const run = (line: string) => start(BINARY, line.split(" "), { cwd });
+  await outputOf(run("certs init --dir certs --nodes n"));
+  const dev = run(
+    `dev --data-dir dev --servers 1 --base-port ${await freeClusterPort()} --tls certs`,
+  );
+  await until(() => readClusterFile(`${cwd}/dev`) !== undefined, "dev is ready", WAIT_MS);
+  const endpoint = there(readClusterFile(`${cwd}/dev`)?.servers[0]).grpc;
+  const admin = connect(endpoint, { credentials: `${cwd}/certs/admin.creds` });
+  const own = connect(endpoint, { credentials: `${cwd}/certs/n.creds` });
+  await admin.ensureKeyspace("closed", { data: "none", partitions: 1 });
+  const [port] = await freePorts(1);
+  const address = `127.0.0.1:${port}`;
+  const node = await own.join({ id: "n", address, keyspaces: ["closed"], dataDir: freshFolder() });
+  const server = createServer(node.http(({ key }) => key)).listen(port, "127.0.0.1");
+  onTestFinished(async () => {
+    await node.abandon();
+    server.close();
+    await Promise.all([admin.close(), own.close(), dev.stop("SIGTERM")]);
+  });
+  const startsWithout = (source: string) =>
+    source.replace("    fetch_secret(keyspace)\n", "    pass\n");
+  for (const edit of [undefined, startsWithout]) {
+    const tier = await startTier("closed", edit, endpoint, `${cwd}/certs/reader.creds`);
+    const response = await fetch(`http://127.0.0.1:${tier.port}/tenants/zo%C3%AB`);
+    expect([response.status, await response.text()]).toEqual([200, "zoë"]);
   }
 });
 

@@ -164,7 +164,8 @@ export class Fleet {
 
   async rangeOf(key: string | Uint8Array): Promise<Descriptor> {
     const { directory } = this.site.cadastre.client;
-    return (await directory.lookup({ keyspace: this.keyspace, key })).route.descriptor;
+    const isPosition = typeof key !== "string";
+    return (await directory.lookup({ keyspace: this.keyspace, key, isPosition })).route.descriptor;
   }
 
   async ownerOf(key: string): Promise<Member | undefined> {

@@ -28,6 +28,9 @@ export async function findRange(
   const keyspace = await findKeyspace(client, options.keyspace, call);
   const given = await resolveTidbForm(parseKey(text), keyspace, client, call);
   const key = unambiguousPosition(given, keyspace, options, "RANGE|KEY");
-  const { route } = await client.directory.lookup({ keyspace: keyspace.name, key }, call);
+  const { route } = await client.directory.lookup(
+    { keyspace: keyspace.name, key, isPosition: true },
+    call,
+  );
   return { descriptor: route.descriptor, keyspace };
 }

@@ -62,7 +62,10 @@ async function mergeRange(
       {
         left: descriptor,
         send: async (range, atOnce) => {
-          const { route } = await client.directory.lookup({ keyspace, key: endKey }, call);
+          const { route } = await client.directory.lookup(
+            { keyspace, key: endKey, isPosition: true },
+            call,
+          );
           const [first, second] = [expectedOf(range), expectedOf(route.descriptor)];
           const request = { group, left: first, right: second, atOnce, reason: options.reason };
           return client.ownership.mergeRanges(request, call);

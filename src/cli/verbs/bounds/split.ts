@@ -84,7 +84,7 @@ async function splitRange(
     const { range: right } = await afterChange(
       `range ${rangeId} is split`,
       client.directory
-        .lookup({ keyspace, key: span.endKey ?? splitKey }, call)
+        .lookup({ keyspace, key: span.endKey ?? splitKey, isPosition: true }, call)
         .then(({ route }) =>
           client.directory.getRange({ rangeId: route.descriptor.rangeId }, call),
         ),

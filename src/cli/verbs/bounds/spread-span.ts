@@ -128,7 +128,10 @@ async function readPoints(spreading: Spreading): Promise<{ span: Span; keys: Byt
 async function splitAt(spreading: Spreading, splitKey: Bytes): Promise<void> {
   const { call, client, keyspace, options } = spreading;
   if (splitKey.length === 0) return;
-  const { route } = await client.directory.lookup({ keyspace: keyspace.name, key: splitKey }, call);
+  const { route } = await client.directory.lookup(
+    { keyspace: keyspace.name, key: splitKey, isPosition: true },
+    call,
+  );
   const left = route.descriptor;
   if (bytesEqual(left.span.startKey, splitKey)) return;
   const send = (range: Descriptor, atOnce: boolean) => {

@@ -15,6 +15,7 @@ import {
   removeServer,
   replaceServer,
 } from "./change-cluster.ts";
+import { registerRaiseFleet } from "./fleet-version.ts";
 import { OperatedCluster } from "./operated-cluster.ts";
 import { membersJson, membersText, membersView } from "./members-view.ts";
 import { moveJson, moveLeader, moveText } from "./move-leader.ts";
@@ -48,6 +49,7 @@ export function clusterCommand(world: VerbWorld): CommandModule {
       registerPromote(cluster, context, world);
       registerRemove(cluster, context, world);
       registerReplace(cluster, context, world);
+      registerRaiseFleet(cluster, context, world);
       registerRecover(cluster, context, world);
       registerRebuild(cluster, context);
     },

@@ -58,7 +58,7 @@ export async function putAsOwner(
 ): Promise<void> {
   await withClient(world, context, options, async (_, { keyspace, key, connection, cache }) => {
     const position = positionOf(keyspace.hashFunction, key);
-    const asked = { keyspace: keyspace.name, key: position };
+    const asked = { keyspace: keyspace.name, key: position, isPosition: true };
     const route = cache.peek(key) ?? (await connection.client.directory.lookup(asked)).route;
     const { epoch, owner, span } = route.descriptor;
     const nodeId = owner?.nodeId ?? "nobody";

@@ -129,7 +129,7 @@ async function rangeOfKey(
   call: CallOptions,
 ): Promise<GetRangeAnswer> {
   for (;;) {
-    const { route } = await client.directory.lookup(input, call);
+    const { route } = await client.directory.lookup({ ...input, isPosition: true }, call);
     const answer = await client.directory.getRange({ rangeId: route.descriptor.rangeId }, call);
     if (spanContains(answer.range.descriptor.span, input.key)) return answer;
   }

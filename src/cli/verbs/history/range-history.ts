@@ -93,7 +93,10 @@ async function readPages(
   const events: HistoryEvent[] = [];
   for (let pageToken = ""; ;) {
     const pageSize = Math.min(limit - events.length, HISTORY_PAGE_MAX);
-    const page = await client.directory.getHistory({ ...subject, pageSize, pageToken }, call);
+    const page = await client.directory.getHistory(
+      { ...subject, isPosition: true, pageSize, pageToken },
+      call,
+    );
     events.unshift(...page.events);
     pageToken = page.nextPageToken;
     if (pageToken === "" || events.length >= limit) return { ...page, events };

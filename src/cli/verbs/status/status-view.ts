@@ -16,6 +16,7 @@ import type {
   RestoreStatus,
 } from "../../../common/wire/api.ts";
 import { waitLines } from "../backup/waits.ts";
+import { type Fleet, fleetLines, fleetOf } from "../cluster/fleet-version.ts";
 import type { JsonValue } from "../../context.ts";
 import { countCell, unavailableText } from "../directory/partial.ts";
 import { durationToText } from "../../render/duration.ts";
@@ -98,7 +99,8 @@ export function statusText(
   contents: ContentsView,
   color: boolean,
 ): string {
-  const blocks = [headLines(health, cluster, color)];
+  const fleet = fleetIn(cluster, contents);
+  const blocks = [[...headLines(health, cluster, color), ...(fleet ? fleetLines(fleet) : [])]];
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
   }
@@ -114,6 +116,7 @@ export function statusJson(
   contents: ContentsView,
 ): JsonValue {
   const isKnown = typeof contents !== "string";
+  const fleet = fleetIn(cluster, contents);
   const waits = isKnown && contents.restore ? waitLines(contents.restore) : [];
   return {
     verdict: health.verdict,
@@ -127,6 +130,8 @@ export function statusJson(
     clusterId: cluster?.header.clusterId ?? null,
     productVersion: cluster?.productVersion ?? null,
     clusterVersion: cluster === undefined ? null : health.clusterVersion,
+    fleetVersion: fleet?.version ?? null,
+    fleetHeldBy: fleet?.heldBy.map(({ nodeId }) => nodeId) ?? null,
     groups: health.groups.map(groupJson),
     servers: health.servers.map((server) => ({
       serverId: server.serverId ?? null,
@@ -171,6 +176,11 @@ export function statusJson(
       isKnown && !contents.unavailableGroups ? String(untrustedCount(contents.nodes)) : null,
     contentsError: isKnown ? (unavailableText(contents) ?? null) : contents,
   };
+}
+
+function fleetIn(cluster: ClusterStatus | undefined, contents: ContentsView): Fleet | undefined {
+  const isKnown = cluster?.clusterVersion !== undefined && typeof contents !== "string";
+  return isKnown ? fleetOf(cluster, contents.nodes) : undefined;
 }
 
 function groupJson(group: GroupHealth): JsonValue {

@@ -4,6 +4,7 @@
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";
+import { SUPPORTED_FLEET_VERSION } from "../../base/cluster-version.ts";
 import { described } from "../described.ts";
 import type {
   CheckInAnswer,
@@ -43,6 +44,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
   onSplit: "byCaller",
   // Only the leader has a use for these, which are not in the log.
   asksLeader: ({ awaitedCopies, room }) => (room ?? awaitedCopies) !== undefined,
+  complete: (input) => ({ fleetVersion: SUPPORTED_FLEET_VERSION, ...input }),
 });
 
 export interface CopyRef {

@@ -15,6 +15,7 @@ import type {
 } from "../generated/messages.ts";
 import { Flaw } from "../protobuf/codec.ts";
 import { inKeyspace, type Loose, onRange, type Rpc, unary } from "../rpc.ts";
+import { statedPosition } from "./lookups.ts";
 
 /** Lists the changes of a key or a range, through the splits and merges that led to it. */
 export const getHistory: Rpc<
@@ -30,7 +31,11 @@ export const getHistory: Rpc<
   group: "any",
   onSplit: "byHandler",
   request: described({}, unclearSubject),
-  complete: (input) => ({ ...input, key: input.key ?? EMPTY_BYTES }),
+  complete: (input) => ({
+    ...input,
+    key: input.key ?? EMPTY_BYTES,
+    isPosition: statedPosition(input.isPosition, input.hashKey),
+  }),
 });
 
 function unclearSubject(request: GetHistoryRequest): Flaw | undefined {
@@ -57,6 +62,10 @@ export const lookupAt: Rpc<"directory", LookupAtRequest, LookupAtAnswer> = unary
         ? new Flaw("set either this or time_ms, to 1 or more", "revision")
         : undefined,
     ),
+    complete: (input) => ({
+      ...input,
+      isPosition: statedPosition(input.isPosition, input.hashKey),
+    }),
   },
 );
 

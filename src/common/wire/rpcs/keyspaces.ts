@@ -341,6 +341,8 @@ export interface ListKeyspacesAnswer extends PartialAnswer {
   readonly missingNames?: readonly string[] | undefined;
   /** Those of `missingNames` that are known to have been deleted, and had no local data. */
   readonly deletedWithoutData?: readonly string[] | undefined;
+  /** Absent: the first. */
+  readonly fleetVersion?: number | undefined;
 }
 
 const someNames = optional(list(name, { max: ITEMS_MAX }));
@@ -371,6 +373,7 @@ export const listKeyspaces: Rpc<
     unavailableGroups,
     missingNames: someNames,
     deletedWithoutData: someNames,
+    fleetVersion: optional(uint32()),
   }),
   masks: "keyspaces",
   complete: pageRequest,

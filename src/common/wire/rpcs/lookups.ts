@@ -42,7 +42,8 @@ export const lookup: Rpc<
   complete: (input) => ({
     ...input,
     key: keyToBytes(input.key),
-    hashKey: input.hashKey ?? (isText(input.key) || undefined),
+    hashKey: input.hashKey ?? ((isText(input.key) && !input.isPosition) || undefined),
+    isPosition: statedPosition(input.isPosition, input.hashKey),
     read: input.read ?? LINEARIZABLE,
   }),
 });
@@ -77,19 +78,28 @@ export const lookupBatch: Rpc<
   complete: (input) => ({
     ...input,
     keys: input.keys.map(keyToBytes),
-    hashKeys: input.hashKeys ?? hashesByDefault(input.keys),
+    hashKeys: input.hashKeys ?? ((areKeys(input.keys) && !input.isPosition) || undefined),
+    isPosition: statedPosition(input.isPosition, input.hashKeys),
     read: input.read ?? LINEARIZABLE,
   }),
 });
 
-/** One flag covers the whole batch, so text beside what may be a position cannot be told apart. */
-function hashesByDefault(keys: readonly Key[]): true | undefined {
-  if (!keys.some(isText)) return undefined;
-  if (!keys.some((key) => typeof key !== "string" && key.length === POSITION_BYTES)) return true;
-  // A hash keyspace refuses such text as a position, and a range keyspace takes both as keys.
-  if (keys.some((key) => isText(key) && keyToBytes(key).length !== POSITION_BYTES))
-    return undefined;
-  throw new RangeError("the batch mixes text with bytes that may be positions; set hashKeys");
+/**
+ * The library always sends the field, so a server refuses its unmarked bytes at any fleet version.
+ * A caller that says not to hash its bytes has marked them too.
+ */
+export function statedPosition(
+  isPosition: boolean | undefined,
+  hashKey: boolean | undefined,
+): boolean {
+  return isPosition ?? hashKey === false;
+}
+
+/** One flag covers the whole batch, so text beside what may be a position stays unmarked. */
+function areKeys(keys: readonly Key[]): boolean {
+  const mayBePosition = (key: Key): boolean =>
+    typeof key !== "string" && key.length === POSITION_BYTES;
+  return keys.some(isText) && !keys.some(mayBePosition);
 }
 
 /** Text is never a position, even if it has eight bytes. "" stands for the start of a keyspace. */

@@ -3,7 +3,7 @@
  * (proto/cadastre/v1/ownership.proto; ListNodes is in directory.proto).
  */
 
-import { FLEET_AWARE_VERSION } from "../../base/cluster-version.ts";
+import { FLEET_AWARE_VERSION, SUPPORTED_FLEET_VERSION } from "../../base/cluster-version.ts";
 import { described } from "../described.ts";
 import type {
   ClaimKeyRulesRequest,
@@ -52,7 +52,7 @@ export const register: Rpc<
   group: "root",
   onSplit: "byHandler",
   request: described({ start: optional(processStart) }),
-  complete: (input) => ({ ...input, start: input.start }),
+  complete: (input) => ({ fleetVersion: SUPPORTED_FLEET_VERSION, ...input, start: input.start }),
 });
 
 /** Changes a live incarnation's addresses. A failed call may be partly applied: retry it. */

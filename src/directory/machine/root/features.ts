@@ -24,6 +24,7 @@ import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import { SPLITS } from "./splits.ts";
 import { SHARD_PLACEMENT } from "./shard-placement.ts";
+import { FLEET } from "./registry/fleet.ts";
 import { STORE_POSITIONS } from "./registry/store-positions.ts";
 import { UNUSED_NODES } from "./registry/unused-nodes.ts";
 
@@ -45,6 +46,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   keyspaces: KEYSPACES,
   nodes: NODES,
   unusedNodes: UNUSED_NODES,
+  fleet: FLEET,
   storePositions: STORE_POSITIONS,
   rebinding: REBINDING,
   balancing: BALANCING,

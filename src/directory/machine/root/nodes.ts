@@ -24,6 +24,7 @@ import {
   noteClaim,
   startingHolder,
 } from "./registry/address-claims.ts";
+import { putFleetReport } from "./registry/fleet.ts";
 import { forgottenNodesOf } from "./registry/forgotten-nodes.ts";
 import {
   claimBytes,
@@ -212,6 +213,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   const {
     kind: _,
     exclusiveAddress,
+    fleetVersion,
     keepsState,
     keyRules,
     keyspaces = [],
@@ -253,6 +255,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   else keepers.delete(nodeId);
   noteClaim(state, command);
   putKeyRules(state, nodeId, keyRules);
+  putFleetReport(state, nodeId, fleetVersion);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
 }
@@ -386,6 +389,7 @@ function removeNode(
   storePositionsOf(state).delete(nodeId);
   putKeyRules(state, nodeId, undefined);
   rebindingsOf(state).delete(nodeId);
+  putFleetReport(state, nodeId, undefined);
   state.nodeRemovedRevision = state.revision;
   return { kind: "done" };
 }

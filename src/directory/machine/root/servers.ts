@@ -18,6 +18,7 @@ import {
 } from "../../../common/base/codec.ts";
 import { mapTable, table } from "../common/snapshot/table.ts";
 import type { RootEvent, RootRefused, RootResult } from "./commands.ts";
+import { followClusterVersion } from "./registry/fleet.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import {
   type ClusterRecord,
@@ -267,6 +268,7 @@ function raiseVersion(
   const servers = [...state.servers.values()];
   const areAsked = servers.every((one) => one.isRemoved || serverIds.includes(one.serverId));
   if (areAsked) state.version = Math.max(state.version, version);
+  followClusterVersion(state);
   return { kind: "done" };
 }
 

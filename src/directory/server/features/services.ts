@@ -9,6 +9,7 @@ import { RESTORE_PHRASES } from "./backups/phrases.ts";
 import * as backups from "./backups/backups.ts";
 import * as dataPasses from "./backups/data-passes.ts";
 import { reportEpochs } from "./backups/epoch-reports.ts";
+import { raiseFleetVersion } from "./cluster/fleet.ts";
 import { getCallerSecret } from "./cluster/caller-secret.ts";
 import * as members from "./cluster/members.ts";
 import { getRevocations } from "./cluster/revocations.ts";
@@ -59,6 +60,7 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   reportEpochs,
   ...members,
   getCallerSecret,
+  raiseFleetVersion,
   getRevocations,
   ...status,
   ...transferLeader,

@@ -60,6 +60,7 @@ interface Batch {
   readonly keyspace: string;
   readonly read: ReadOptions;
   readonly hashKeys: boolean;
+  readonly isPosition: boolean | undefined;
   /** In the order of their keys; undefined: its time was over before the answer came. */
   readonly callers: (Caller | undefined)[];
   bytes: number;
@@ -95,17 +96,20 @@ export class LookupBatches {
     });
   }
 
-  #batchFor({ hashKey: hashKeys = false, key, keyspace, read }: LookupRequest): Batch {
+  #batchFor({ hashKey: hashKeys = false, isPosition, key, keyspace, read }: LookupRequest): Batch {
     const last = this.#gathering.findLast(
       (batch) =>
-        batch.keyspace === keyspace && batch.hashKeys === hashKeys && isSameLevel(batch.read, read),
+        batch.keyspace === keyspace &&
+        batch.hashKeys === hashKeys &&
+        batch.isPosition === isPosition &&
+        isSameLevel(batch.read, read),
     );
     const hasRoom =
       last !== undefined &&
       last.callers.length < ITEMS_MAX &&
       last.bytes + key.length <= BATCH_BYTES_MAX;
     if (hasRoom) return last;
-    const batch = { keyspace, read, hashKeys, callers: [], bytes: 0 };
+    const batch = { keyspace, read, hashKeys, isPosition, callers: [], bytes: 0 };
     this.#gathering.push(batch);
     return batch;
   }
@@ -121,14 +125,14 @@ export class LookupBatches {
     const stream = this.#openStream();
     if (!stream.ok) return settleAll(batch, stream);
     const id = ++this.#lastId;
-    const { callers, hashKeys, keyspace, read } = batch;
+    const { callers, hashKeys, isPosition, keyspace, read } = batch;
     const asked = callers.flatMap((caller) => caller ?? []);
     const keys = asked.map(({ request }) => request.key);
     const leftMs = Math.max(...asked.map(({ endMs }) => endMs)) - performance.now();
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     clearTimeout(this.#idle);
     this.#sent.set(id, { ...batch, stopTimer: this.#armTimer(id, asked) });
-    const lookups = { id, timeoutMs, batch: ok({ keyspace, keys, read, hashKeys }) };
+    const lookups = { id, timeoutMs, batch: ok({ keyspace, keys, read, hashKeys, isPosition }) };
     stream.value.write(LOOKUP_STREAM.encodeRequest(lookups));
   }
 
@@ -264,8 +268,9 @@ function isWhole(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 
-function hasPlainFields({ hashKey = false, key, keyspace }: LookupRequest): boolean {
-  const isTyped =
-    key instanceof Uint8Array && typeof keyspace === "string" && typeof hashKey === "boolean";
+function hasPlainFields(request: LookupRequest): boolean {
+  const { hashKey = false, isPosition = false, key, keyspace } = request;
+  const areFlags = typeof hashKey === "boolean" && typeof isPosition === "boolean";
+  const isTyped = areFlags && key instanceof Uint8Array && typeof keyspace === "string";
   return isTyped && key.length <= KEY_BYTES_MAX && keyspace.length <= NAME_CHARS_MAX;
 }

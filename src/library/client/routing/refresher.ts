@@ -208,7 +208,7 @@ class ShardRefresher {
       floor = Math.max(floor, want.floor) as Revision;
     }
     const read = this.#levelFor(keys, floor);
-    const request = { keyspace: this.#known.options.keyspace, keys, read };
+    const request = { keyspace: this.#known.options.keyspace, keys, isPosition: true, read };
     this.lookups += keys.length;
     const wasChecked = this.#known.isChecked;
     let answer: LookupBatchAnswer;

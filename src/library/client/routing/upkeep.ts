@@ -115,7 +115,7 @@ export class Upkeep {
     const isReached = async (kind: "local" | "linearizable"): Promise<boolean> => {
       // The saved revision is that of one of the keyspace's shards.
       for (const { span } of spansOf(terms)) {
-        const request = { keyspace, key: span.startKey, read: { kind } };
+        const request = { keyspace, key: span.startKey, isPosition: true, read: { kind } };
         const { revision: at } = (await world.client.directory.lookup(request, limits)).header;
         if (at >= revision && generationOf(at) === generationOf(revision)) return true;
       }

@@ -202,7 +202,7 @@ async function overtaken<Told extends Descriptor & { readonly asOf: number }>(
   for (const [keyspace, ranges] of unclear) {
     for (let from = 0; from < ranges.length; from += KEYS_PER_LOOKUP) {
       const some = ranges.slice(from, from + KEYS_PER_LOOKUP);
-      const request = { keyspace, keys: some.map(({ span }) => span.startKey) };
+      const request = { keyspace, keys: some.map(({ span }) => span.startKey), isPosition: true };
       const { routeOfKey, routes } = await client.directory.lookupBatch(request, {
         signal: stopped,
       });
@@ -239,7 +239,10 @@ async function releaseAnywhere(
   if (missing.length === 0) return outcomes;
   const groups = await Promise.all(
     missing.map(async ({ keyspace, span }) => {
-      const { route } = await client.directory.lookup({ keyspace, key: span.startKey }, { signal });
+      const { route } = await client.directory.lookup(
+        { keyspace, key: span.startKey, isPosition: true },
+        { signal },
+      );
       return route.descriptor.group;
     }),
   );

@@ -105,7 +105,10 @@ export class UnknownEpochs {
     const keys = questions.map(({ key }) => key);
     const limits = { deadlineMs: LOOKUP_DEADLINE_MS, signal: stopped };
     try {
-      const answer = await client.directory.lookupBatch({ keyspace, keys }, limits);
+      const answer = await client.directory.lookupBatch(
+        { keyspace, keys, isPosition: true },
+        limits,
+      );
       if (stopped.aborted) return false;
       for (const [at, question] of questions.entries()) {
         const route = answer.routes[answer.routeOfKey[at] ?? -1];

@@ -326,7 +326,7 @@ export class NodeLineage {
       this.#left.delete(name);
       const key = span.startKey;
       const found = await this.#with.client.directory
-        .lookup({ keyspace, key }, { signal })
+        .lookup({ keyspace, key, isPosition: true }, { signal })
         .catch(asCoordinationError);
       if (found instanceof CoordinationError) continue;
       const { epoch, group } = found.route.descriptor;

@@ -76,7 +76,7 @@ export class MovingRanges {
     });
     if (departure === undefined) return undefined;
     departure.route ??= this.#host.client.directory
-      .lookup({ keyspace, key: position }, { deadlineMs: LOOKUP_MS })
+      .lookup({ keyspace, key: position, isPosition: true }, { deadlineMs: LOOKUP_MS })
       .then(({ route }) => route, ignoreRefusal);
     const route = await departure.route;
     const isElsewhere = route?.descriptor.owner?.nodeId !== this.#nodeId;

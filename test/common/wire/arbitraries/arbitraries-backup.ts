@@ -64,6 +64,10 @@ export function backupSamples({ header, name }: Words) {
       request: fc.record({ ...waits, overruledNodeIds: maybe(some(name)) }),
       answer: status,
     },
+    raiseFleetVersion: {
+      request: fc.record({ dryRun: maybe(fc.constant(true)) }),
+      answer: fc.record({ header, fleetVersion: fc.nat(99), previous: fc.nat(99) }),
+    },
     adoptNode: {
       request: fc.record({ nodeId: name, dryRun: maybe(fc.constant(true)) }),
       answer: fc.record({ header }),

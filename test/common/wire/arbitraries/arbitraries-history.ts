@@ -30,6 +30,7 @@ export function historySamples(
     keyspace: name,
     key: span.map(({ startKey }) => startKey),
     hashKey: fc.constant(true),
+    isPosition: fc.boolean(),
   };
   return {
     getHistory: {

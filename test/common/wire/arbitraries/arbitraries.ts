@@ -257,11 +257,17 @@ const bucket: fc.Arbitrary<api.RangeBucket> = fc.record({
 export const SAMPLES: Samples = {
   directory: {
     lookup: {
-      request: fc.record({ keyspace: name, key, read, hashKey: flag }),
+      request: fc.record({ keyspace: name, key, read, hashKey: flag, isPosition: fc.boolean() }),
       answer: fc.record({ header, route, staleness, position: fc.option(key, { nil: undefined }) }),
     },
     lookupBatch: {
-      request: fc.record({ keyspace: name, keys: list(key, 1), read, hashKeys: flag }),
+      request: fc.record({
+        keyspace: name,
+        keys: list(key, 1),
+        read,
+        hashKeys: flag,
+        isPosition: fc.boolean(),
+      }),
       answer: fc.record({ header, routes: list(route, 1), staleness }).chain((answer) =>
         fc.record({
           header: fc.constant(answer.header),

@@ -85,8 +85,9 @@ test("50,000 ranges with long keys are listed and watched at one revision while 
   let splitCount = 0;
   const splitNearEnd = async (): Promise<void> => {
     const splitKey = keyOf(49_000 + splitCount++, 101);
-    const { descriptor } = (await placed.run(directory.lookup({ keyspace: "kv", key: splitKey })))
-      .route;
+    const { descriptor } = (
+      await placed.run(directory.lookup({ keyspace: "kv", key: splitKey, isPosition: true }))
+    ).route;
     const expected = {
       expectedEpoch: descriptor.epoch,
       expectedDescriptorRevision: descriptor.descriptorRevision,

@@ -139,8 +139,8 @@ test("hashed keys find their shards, and a bad key is named by its place in the 
     const batch = await run(directory.lookupBatch({ ...request, read: LOCAL }));
     expect(batch).toMatchObject({ positions, routeOfKey, otherHeaders: [{ group: 2 }] });
     const keys = [low, key, Uint8Array.of(255)];
-    await expect(run(directory.lookupBatch({ keyspace: "hashed", keys }))).rejects.toThrow(
-      "keys[2]",
-    );
+    await expect(
+      run(directory.lookupBatch({ keyspace: "hashed", keys, isPosition: true })),
+    ).rejects.toThrow("keys[2]");
   }
 });

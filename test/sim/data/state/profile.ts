@@ -227,5 +227,6 @@ function positionAt(firstByte: number): Uint8Array {
 }
 
 async function rangeAt({ cadastre }: DataWorld, key: Uint8Array): Promise<Descriptor> {
-  return (await cadastre.client.directory.lookup({ keyspace: KEYSPACE, key })).route.descriptor;
+  return (await cadastre.client.directory.lookup({ keyspace: KEYSPACE, key, isPosition: true }))
+    .route.descriptor;
 }

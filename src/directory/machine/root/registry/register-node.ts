@@ -3,6 +3,7 @@
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
+import { FLEET_AWARE_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -45,6 +46,8 @@ export interface RegisterNode {
   readonly keyRules?: KeyRuleClaim | undefined;
   /** Its store can serve keyspaces with state. From cluster version 8. */
   readonly keepsState?: boolean | undefined;
+  /** The highest fleet version that it supports. From cluster version 9. */
+  readonly fleetVersion?: number | undefined;
 }
 
 export interface KeyRules {
@@ -85,6 +88,7 @@ const UNREQUESTED = {
   exclusiveAddress: undefined,
   keyRules: undefined,
   keepsState: undefined,
+  fleetVersion: undefined,
 };
 
 export const REGISTER_NODE_FORMS: Omit<
@@ -135,6 +139,17 @@ export const REGISTER_NODE_FORMS: Omit<
       version: DURABILITY_VERSION,
       when: "keepsState",
       fields: struct({ ...withAddress, keyRules: optional(keyRules), keepsState: bool }),
+    },
+    {
+      tag: 60,
+      version: FLEET_AWARE_VERSION,
+      when: "fleetVersion",
+      fields: struct({
+        ...withAddress,
+        keyRules: optional(keyRules),
+        keepsState: optional(bool),
+        fleetVersion: uint,
+      }),
     },
   ],
   asRequested: (command) => ({ ...command, ...UNREQUESTED }),

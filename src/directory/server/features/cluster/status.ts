@@ -11,6 +11,7 @@ import {
 } from "../../../../common/base/brands.ts";
 import { SUPPORTED_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { fleetVersionOf } from "../../../machine/root/registry/fleet.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -109,6 +110,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     usage: facts.usage?.(),
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
+    fleetVersion: fleetVersionOf(groups.rootState),
     ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),
     ...(listDifferences.length > 0 && { listDifferences }),
     ...(renewalWaitMs !== undefined && { renewalWaitMs }),

@@ -5,12 +5,13 @@
 
 import { defined } from "../../../../common/base/assert.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { fleetVersionOf } from "../../../machine/root/registry/fleet.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { remainingMs } from "../../../machine/shard/leases/leases.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { addressesOf, type KeyspacePlace } from "../../groups/cluster-groups.ts";
-import { answerBatch, answerLookup, type LookupSource } from "./lookups.ts";
+import { answerBatch, answerLookup, type LookupSource, meansPosition } from "./lookups.ts";
 import { costOfRecords } from "../../groups/read-slices.ts";
 import {
   awaitTurn,
@@ -31,7 +32,7 @@ import { spanning } from "./top-level.ts";
 const lookupInShard: Handler<"lookup"> = async (groups, request, context) => {
   const place = await readableKeyspace(groups, request, context, 1);
   if (!place.ok) return place;
-  const source = sourceOf(groups, place.value, request.read, request.hashKey);
+  const source = sourceOf(groups, place.value, request);
   return source.ok ? answerLookup(source.value, request) : source;
 };
 
@@ -41,7 +42,7 @@ const batchInShard: Handler<"lookupBatch"> = async (groups, request, context) =>
   const cost = costOfRecords(request.keys.length);
   const place = await readableKeyspace(groups, request, context, cost);
   if (!place.ok) return place;
-  const source = sourceOf(groups, place.value, request.read, request.hashKeys);
+  const source = sourceOf(groups, place.value, request);
   return source.ok ? answerBatch(source.value, request) : source;
 };
 
@@ -54,22 +55,23 @@ export const lookupBatch: Handler<"lookupBatch"> = spanning(
 function sourceOf(
   groups: Serving,
   place: KeyspacePlace,
-  read: api.ReadOptions,
-  mustHash = false,
+  request: api.LookupRequest | api.LookupBatchRequest,
 ): Result<LookupSource<RangeSlot["record"]>, api.Refusal> {
   const { keyspaceId, shard } = place;
   // A server cut off from the root may know a keyspace only from its shard, which does not record
   // the hash function. It still answers for positions.
   const settings = groups.rootState.keyspaces.get(keyspaceId)?.settings;
-  if (settings === undefined && mustHash) {
+  const fleetVersion = fleetVersionOf(groups.rootState);
+  if (settings === undefined && !meansPosition(request, fleetVersion)) {
     const message = "this server does not know the keyspace's hash function yet; try another";
     return failed(refusal("TRANSIENT", message));
   }
   const present = presentKeyspace(place);
   if (!present.ok) return present;
   return ok({
-    stamp: readAnswer(groups, shard, read),
+    stamp: readAnswer(groups, shard, request.read),
     hashFunction: settings?.hashFunction,
+    fleetVersion,
     ranges: present.value.ranges,
     held: heldSpan(shard.state, present.value),
     toRoute: (record) => groups.routes.to(shard.state, record),

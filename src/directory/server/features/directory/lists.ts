@@ -7,6 +7,7 @@ import { base64ToBytes, bytesToBase64 } from "../../../../common/base/base64.ts"
 import type { Revision } from "../../../../common/base/brands.ts";
 import { decode, encode, text } from "../../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { reportedFleetVersion } from "../../../machine/root/registry/fleet.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -102,6 +103,7 @@ export const listNodes: Handler<"listNodes"> = async (groups, request, context) 
     const profile = {
       keyspaces: keyspaces.length === 0 ? undefined : keyspaces,
       draining: isDrained || isLeaving || undefined,
+      fleetVersion: reportedFleetVersion(groups.rootState, nodeId),
     };
     nodes.push({ ...facts, ...profile });
   }

@@ -1,10 +1,11 @@
 /**
  * Key lookups in one keyspace's ranges, shared by servers and routers: hashes the keys on request,
- * rejects impossible positions, and builds the answer.
+ * rejects unmarked bytes and impossible positions, and builds the answer.
  */
 
 import { defined } from "../../../../common/base/assert.ts";
 import { type Bytes, compareBytes } from "../../../../common/base/bytes.ts";
+import { MARKED_LOOKUPS_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { OrderedMap } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { positionProblem } from "../../../../common/keys/position-check.ts";
@@ -28,15 +29,26 @@ export interface LookupSource<R extends Started> {
   readonly hashFunction: api.HashFunction | undefined;
   readonly ranges: Pick<OrderedMap<Bytes, { readonly record: R }>, "floorPlace" | "valueAt">;
   readonly held: HeldSpan;
+  readonly fleetVersion: number;
   readonly toRoute: (record: R) => api.Route;
+}
+
+/** The library of 0.7.0 marks no positions, and works until the fleet version has risen. */
+export function meansPosition(
+  { hashKey, hashKeys, isPosition }: Partial<api.LookupRequest & api.LookupBatchRequest>,
+  fleetVersion: number,
+): boolean {
+  return isPosition ?? (!hashKey && !hashKeys && fleetVersion < MARKED_LOOKUPS_VERSION);
 }
 
 export function answerLookup<R extends Started>(
   source: LookupSource<R>,
-  { hashKey = false, key, keyspace }: api.LookupRequest,
+  request: api.LookupRequest,
 ): Result<api.LookupAnswer, api.Refusal> {
   const { hashFunction, stamp } = source;
-  if (hashKey && hashFunction === "given") return failed(cannotHash(keyspace, "hash_key"));
+  const { hashKey = false, key, keyspace } = request;
+  const unclear = refuseUnclear(source, request, [key], hashKey, "hash_key");
+  if (unclear !== undefined) return failed(unclear);
   const position = hashKey ? positionOf(hashFunction, key) : key;
   const foreign = refuseForeign(source.held, [position]);
   if (foreign !== undefined) return failed(foreign);
@@ -51,10 +63,12 @@ export function answerLookup<R extends Started>(
 /** Lists the distinct routes in key order, unless they are too large for one answer. */
 export function answerBatch<R extends Started>(
   source: LookupSource<R>,
-  { hashKeys = false, keys, keyspace }: api.LookupBatchRequest,
+  request: api.LookupBatchRequest,
 ): Result<api.LookupBatchAnswer, api.Refusal> {
   const { hashFunction, stamp } = source;
-  if (hashKeys && hashFunction === "given") return failed(cannotHash(keyspace, "hash_keys"));
+  const { hashKeys = false, keys, keyspace } = request;
+  const unclear = refuseUnclear(source, request, keys, hashKeys, "hash_keys");
+  if (unclear !== undefined) return failed(unclear);
   const positions = hashKeys ? keys.map((key) => positionOf(hashFunction, key)) : keys;
   const foreign = refuseForeign(source.held, positions);
   if (foreign !== undefined) return failed(foreign);
@@ -124,12 +138,34 @@ function noPosition(
   return refusal("INVALID", message, { metadata: { keyspace }, field });
 }
 
-function cannotHash(keyspace: string, field: string): api.Refusal {
-  const message = `${field}: callers compute the tokens of "${keyspace}"; ${SEND_POSITION}`;
-  return refusal("INVALID", message, { metadata: { keyspace }, field });
+/** undefined: the request says what its bytes are, or need not. `flag` names `mustHash`. */
+function refuseUnclear(
+  { fleetVersion, hashFunction }: Pick<LookupSource<Started>, "fleetVersion" | "hashFunction">,
+  request: api.LookupRequest | api.LookupBatchRequest,
+  keys: readonly Bytes[],
+  mustHash: boolean,
+  flag: string,
+): api.Refusal | undefined {
+  const isPosition = meansPosition(request, fleetVersion);
+  if (isPosition && !mustHash) return undefined;
+  const { keyspace } = request;
+  const invalid = (problem: string): api.Refusal =>
+    refusal("INVALID", `${flag}: ${problem}`, { metadata: { keyspace }, field: flag });
+  if (isPosition) return invalid("it does not go with is_position; set only one of them");
+  // The empty key stands for the start of any keyspace.
+  const isClear =
+    mustHash || hashFunction === undefined || keys.every(({ length }) => length === 0);
+  if (hashFunction === "given" && (mustHash || !isClear))
+    return invalid(`callers compute the tokens of "${keyspace}"; ${SEND_POSITION}`);
+  if (isClear) return undefined;
+  const spelling = flag.replace("_k", "K");
+  return invalid(
+    `in hash keyspace "${keyspace}", bytes may be a key or a position; set ${flag} or ` +
+      `is_position (in the library and in JSON: ${spelling} or isPosition)`,
+  );
 }
 
-const SEND_POSITION = "send the key's token + 2^63 as 8 bytes, big endian";
+const SEND_POSITION = "send the key's token + 2^63 as 8 bytes, big endian, with is_position";
 
 export function refuseHeavyRoutes(routes: readonly api.Route[]): api.Refusal | undefined {
   const bytes = routes.reduce((sum, route) => sum + routeBytes(route), 0);

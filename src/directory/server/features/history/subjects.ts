@@ -32,10 +32,14 @@ type Found = Result<Subject, api.Refusal>;
 
 export async function findKey(
   groups: Serving,
-  { keyspace = "", key, hashKey }: api.GetHistoryRequest,
+  { keyspace = "", key, hashKey, isPosition }: api.GetHistoryRequest,
   context: CallContext,
 ): Promise<Found> {
-  const found = await lookup(groups, { keyspace, key, hashKey, read: LINEARIZABLE }, context);
+  const found = await lookup(
+    groups,
+    { keyspace, key, hashKey, isPosition, read: LINEARIZABLE },
+    context,
+  );
   if (!found.ok) return found;
   const { header, route, position: startKey = key } = found.value;
   return liveSubject(groups, header, route.descriptor, {

@@ -24,6 +24,7 @@ import { tenantsFlaw } from "../../../../common/wire/rpcs/keyspaces.ts";
 import { invalidField, refusal } from "../../../../common/wire/refusal.ts";
 import { queryShards, surveyShards } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/find-keyspace.ts";
+import { fleetVersionOf } from "../../../machine/root/registry/fleet.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf, lacksQuorum, pause, POLL_MS, waitUntil } from "../../groups/cluster-groups.ts";
 import { nameToken, parseNameToken } from "../directory/lists.ts";
@@ -223,7 +224,15 @@ export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, c
   }
   const shardGroups = shardsInUse(groups.rootState);
   const header = headerOf(groups, groups.root.group);
-  const page = { header, keyspaces, nextPageToken, unavailableGroups, ...missing?.value };
+  const fleetVersion = fleetVersionOf(groups.rootState);
+  const page = {
+    header,
+    keyspaces,
+    nextPageToken,
+    unavailableGroups,
+    fleetVersion,
+    ...missing?.value,
+  };
   return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
 };
 

@@ -18,6 +18,7 @@ import { PROBES_MAX } from "../../../../common/wire/limits.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
+import { refuseOlderMover } from "../cluster/fleet.ts";
 import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
 import { oldCopiesNoteOf } from "./losses.ts";
@@ -31,6 +32,8 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const { incarnation, nodeId } = owner;
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
+  const older = refuseOlderMover(groups.rootState, nodeId, request.fleetVersion);
+  if (older !== undefined && request.usesOwnTool !== true) return failed(older);
   const { nowMs, observations } = read.value;
   if (read.value.shard.sessions.get(nodeId)?.incarnation === incarnation) {
     observations.rooms.note(owner, roomOf(read.value.shard, request), nowMs);

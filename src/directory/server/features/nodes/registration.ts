@@ -2,6 +2,7 @@
  * Registering a storage node, and changing what the registry says about it.
  */
 
+import { FLEET_AWARE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
@@ -21,6 +22,7 @@ import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import { type Phrases, refuseSubmit, refuseSuperseded } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
+import { refuseOlderRegistration } from "../cluster/fleet.ts";
 import { refuseNodeWithoutState } from "../keyspaces/key-state.ts";
 import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
 import { checkRivals, refuseKeyRules, registeredKeyRules } from "./key-rules.ts";
@@ -77,6 +79,8 @@ async function submitRegistration(
   const { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId } = request;
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
+  const older = refuseOlderRegistration(groups, request, stated);
+  if (older !== undefined) return failed(older);
   const keepsState = request.keepsState === true;
   const unfit = keepsState ? undefined : refuseNodeWithoutState(groups.rootState, stated);
   if (unfit !== undefined) return failed(unfit);
@@ -100,6 +104,8 @@ async function submitRegistration(
     member: member || undefined,
     exclusiveAddress: isExclusive || undefined,
     keyRules: keyRules.value,
+    fleetVersion:
+      groups.rootState.version >= FLEET_AWARE_VERSION ? request.fleetVersion : undefined,
     keepsState: keepsState || undefined,
   };
   const answered = await askRoot(groups, { requestId, command }, context);

@@ -26,7 +26,7 @@ import { type BugReports, bugToRefusal } from "../grpc/bugs.ts";
 import { serveCall } from "../grpc/serve-call.ts";
 import { systemClock, systemTimers } from "../system.ts";
 import { productVersion } from "../../config/version.ts";
-import { withKeysHashed } from "./keys.ts";
+import { withKeysMarked } from "./keys.ts";
 import { openApiDocument } from "./openapi.ts";
 import { messageToJson, type Plain } from "./proto-json.ts";
 import { parametersOf, queryToMessage } from "./query.ts";
@@ -138,7 +138,7 @@ class JsonApi {
     response.once("close", () => scope.cancel());
     const method = {
       row: route.row,
-      service: withKeysHashed(route, query, this.#services.directory, service),
+      service: withKeysMarked(route, query, service),
       admission: this.#admission,
       admissionClass: "other",
       reports: this.#options,

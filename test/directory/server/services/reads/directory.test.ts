@@ -379,13 +379,14 @@ test("a server that hears the shard and not the root serves a keyspace that is n
   cluster.network.cut(follower, root);
   await addKeyspace(cluster, "late", ["k"]);
   await cluster.until(() => cluster.core(follower).groups.root.leaderServerId === undefined);
-  const lookUp = (keyspace: string) => {
-    const request = { keyspace, key: utf8ToBytes("z"), read: LINEARIZABLE };
+  const lookUp = (keyspace: string, isPosition = true) => {
+    const request = { keyspace, key: utf8ToBytes("z"), isPosition, read: LINEARIZABLE };
     return cluster.result(cluster.at(follower).directory.lookup(request, WAIT));
   };
   expect(await lookUp("late")).toMatchObject({
     value: { route: { descriptor: { keyspace: "late", span: { startKey: utf8ToBytes("k") } } } },
   });
-  // Only the root can say that there is none.
+  // Only the root knows whether its keys are hashed, and can say that there is no such keyspace.
+  expect(await lookUp("late", false)).toMatchObject({ error: { reason: "TRANSIENT" } });
   expect(await lookUp("later")).toMatchObject({ error: { reason: "TRANSIENT" } });
 });

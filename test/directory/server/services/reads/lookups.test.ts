@@ -8,6 +8,8 @@ import { addHashKeyspace, clusterWith, LINEARIZABLE } from "../../../../kit/virt
 import { SHARD, WAIT } from "../../../../kit/virtual/cluster.ts";
 import type { HashFunction } from "../../../../../src/common/wire/api.ts";
 
+const MARKED = { isPosition: true };
+
 async function directoryWith(hashFunction: HashFunction) {
   const cluster = await clusterWith(["m"]);
   await addHashKeyspace(cluster, "ring", hashFunction);
@@ -34,7 +36,7 @@ test.each([
   const { one, many } = await directoryWith(hashFunction);
   const key = utf8ToBytes(text);
   const position = Uint8Array.from(Buffer.from(hex, "hex"));
-  const byPosition = await one(position);
+  const byPosition = await one(position, MARKED);
   if (!byPosition.ok) throw new Error(byPosition.error.message);
   const { route } = byPosition.value;
   expect(spanContains(route.descriptor.span, position)).toBe(true);
@@ -43,16 +45,16 @@ test.each([
   expect(await many([key, key], { hashKeys: true })).toMatchObject({
     value: { routes: [route], routeOfKey: [0, 0], positions: [position, position] },
   });
-  expect(await one(key)).toMatchObject(invalid("key", "set hash_key "));
-  expect(await many([position, key])).toMatchObject(invalid("keys[1]", "set hash_keys "));
+  expect(await one(key, MARKED)).toMatchObject(invalid("key", "set hash_key "));
+  expect(await many([position, key], MARKED)).toMatchObject(invalid("keys[1]", "set hash_keys "));
 });
 
 test("8 bytes that are no Redis slot are rejected", async () => {
   const { one } = await directoryWith("crc16-redis");
   for (const key of [utf8ToBytes("user:123"), tokenToKey(-1n), tokenToKey(16_384n)]) {
-    expect(await one(key)).toMatchObject(invalid("key", "a slot from 0 to 16383"));
+    expect(await one(key, MARKED)).toMatchObject(invalid("key", "a slot from 0 to 16383"));
   }
-  for (const slot of [0n, 16_383n]) expect((await one(tokenToKey(slot))).ok).toBe(true);
+  for (const slot of [0n, 16_383n]) expect((await one(tokenToKey(slot), MARKED)).ok).toBe(true);
 });
 
 test("the empty key, with which routers and caches probe, still finds the first range", async () => {
@@ -67,7 +69,8 @@ test("a keyspace with given tokens cannot hash, and a range keyspace has no need
   const key = utf8ToBytes("user:123");
   expect(await one(key, { hashKey: true })).toMatchObject(invalid("hash_key", "callers compute"));
   expect(await many([key], { hashKeys: true })).toMatchObject(invalid("hash_keys", "callers"));
-  expect(await one(utf8ToBytes("abc"))).toMatchObject(invalid("key", "8 bytes, not 3"));
+  expect(await one(key)).toMatchObject(invalid("hash_key", "with is_position"));
+  expect(await one(utf8ToBytes("abc"), MARKED)).toMatchObject(invalid("key", "8 bytes, not 3"));
   expect(await one(key, { keyspace: "demo", hashKey: true })).toMatchObject({
     value: { position: key, route: { descriptor: { span: { startKey: utf8ToBytes("m") } } } },
   });

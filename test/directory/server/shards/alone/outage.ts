@@ -96,7 +96,11 @@ export class Outage {
   }
 
   async range(keyspace: string, key: string): Promise<Descriptor> {
-    const call = this.placed.client.directory.lookup({ keyspace, key: utf8ToBytes(key) });
+    const call = this.placed.client.directory.lookup({
+      keyspace,
+      key: utf8ToBytes(key),
+      isPosition: true,
+    });
     return (await this.placed.run(call)).route.descriptor;
   }
 

@@ -184,6 +184,7 @@ const ROWS: readonly Row[] = [
   ["resumeGrants", WAITS, ALL],
   ["checkLineage", { nodeId: "x", dataUuid: "ab".repeat(16), epochs: [], generation: 0 }],
   ["adoptNode", { nodeId: "x" }, { ...ALL, ...NOT_FOUND }],
+  ["raiseFleetVersion", {}, ALL],
   ["recover", { ...WAITS, apply: false, generation: 0, waitForNodes: [] }, { rejected: "DENIED" }],
   ["transferLeader", { group: 0, toServerId: 7 }, { rejected: "LEADER_STAYS" }],
   ["changeMembers", { group: 0, asOf: 0, ...MEMBERS }],

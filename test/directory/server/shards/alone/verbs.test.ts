@@ -81,6 +81,7 @@ const ROWS: readonly (readonly [string, Expected?])[] = [
   ["balancer spread --keyspace map --span g..t --to a,b"],
   ["node update a --capacity 2"],
   ["node re-onboard a --yes", PARTIAL],
+  ["cluster raise-fleet-version --yes", ALL],
   ["node adopt a --yes", { ...ALL, ...NOT_FOUND }],
   ["node can-stop gone", ALL],
   ["node drain b", PARTIAL],
