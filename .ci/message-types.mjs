@@ -54,23 +54,37 @@ function itemTypeOf({ name, rules, type, typeName }, protos) {
   return SCALARS[type] ?? (brand === "number" ? brand : `brands.${brand}`);
 }
 
-function memberOf(field, protos) {
+/** The messages that an answer can contain. */
+function partsOfAnswers(protos) {
+  const methods = [...protos.values()].flatMap((one) => Object.values(one.methods ?? {}));
+  const parts = new Set(methods.map(({ answer }) => protos.get(answer)));
+  for (const part of parts) {
+    for (const { type } of part.fields ?? []) {
+      if (protos.has(type)) parts.add(protos.get(type));
+    }
+  }
+  return parts;
+}
+
+function memberOf(field, protos, isInAnswer) {
   const { isNullable, isRepeated, keyType, name, rules } = field;
-  const item = itemTypeOf(field, protos);
+  const isEnum = rules.choices !== undefined || protos.get(field.type)?.values !== undefined;
+  const known = itemTypeOf(field, protos);
+  const item = isEnum && isInAnswer ? `(${known} | "unknown")` : known;
   const many = keyType ? `Readonly<Record<string, ${item}>>` : `readonly ${item}[]`;
   const type = keyType || isRepeated ? many : item;
   if (isNullable) return `readonly ${name}: ${type} | undefined;`;
   return rules.absence ? `readonly ${name}?: ${type} | undefined;` : `readonly ${name}: ${type};`;
 }
 
-function declarationOf(name, declared, protos, withDocs) {
+function declarationOf(name, declared, protos, { isInAnswer, withDocs }) {
   const doc = (comment, indent) => (withDocs ? docOf(comment, indent) : "");
   const head = doc(declared.comment, "");
   if (declared.values)
     return `${head}export type ${name} = ${unionOf(Object.keys(declared.words))};\n`;
   const members = declared.fields
     .filter(({ rules }) => rules.format !== "skipped")
-    .map((field) => `${doc(field.comment, "  ")}  ${memberOf(field, protos)}\n`);
+    .map((field) => `${doc(field.comment, "  ")}  ${memberOf(field, protos, isInAnswer)}\n`);
   if (members.length === 0) return `${head}export type ${name} = object;\n`;
   return `${head}export interface ${name} {\n${members.join("")}}\n`;
 }
@@ -90,11 +104,14 @@ function methodsOf(protos) {
 export function messageTypes(protos) {
   const texts = [IMPORTS];
   const shapes = new Map();
+  const inAnswers = partsOfAnswers(protos);
   for (const [fullName, declared] of protos) {
     const name = declared.methods ? undefined : typeNameOf(fullName, declared);
     if (name === undefined) continue;
-    const shape = declarationOf(name, declared, protos, false);
-    if (!shapes.has(name)) texts.push(declarationOf(name, declared, protos, true));
+    const isInAnswer = inAnswers.has(declared);
+    const write = (withDocs) => declarationOf(name, declared, protos, { isInAnswer, withDocs });
+    const shape = write(false);
+    if (!shapes.has(name)) texts.push(write(true));
     else if (shapes.get(name) !== shape) throw new Error(`${fullName}: another type is ${name}`);
     shapes.set(name, shape);
   }

@@ -21,6 +21,7 @@ import { messageOf, type Peer } from "../../library/replication/ports.ts";
 import type { Descriptor, KeyspaceRecord } from "../../common/wire/api.ts";
 import { KEY_BYTES_MAX } from "../../common/wire/limits.ts";
 import { type ArchiveContext, ArchiveError, checkRunning } from "./ports.ts";
+import { usable } from "../../library/client/shards/keyspace-list.ts";
 
 const LINEARIZABLE = { kind: "linearizable" } as const;
 const LANES = 4;
@@ -146,7 +147,7 @@ export class Owners {
         { signal },
       );
       const found = page.keyspaces.find(({ keyspaceId }) => keyspaceId === keyspace.keyspaceId);
-      if (found !== undefined && !found.deleting) return found;
+      if (found !== undefined && !found.deleting) return usable(found);
       pageToken = page.nextPageToken;
     } while (pageToken !== "");
     const message = `keyspace ${keyspace.name} was deleted meanwhile`;

@@ -3,7 +3,7 @@
  * and the values that the line names.
  */
 
-import type { Reason } from "./errors.ts";
+import { isReason, type Reason } from "./errors.ts";
 import type { Flaw } from "./protobuf/codec.ts";
 import type { Refusal } from "./rpcs/records.ts";
 import { maskPasswords, withoutPasswords } from "../base/text/passwords.ts";
@@ -34,4 +34,26 @@ export function invalidField(flaw: Flaw): Refusal {
     field: flaw.field,
     metadata: { field: flaw.field },
   });
+}
+
+const REASON_NAME = /^[A-Z][A-Z0-9_]{0,63}$/;
+
+/**
+ * A received error, by the name of its reason; undefined: no reason can have that name. This
+ * release cannot tell what a later one's reason means, so the outcome is unknown. If the error
+ * names a delay, it is read as `retried`, and otherwise as INTERNAL, which is final.
+ */
+export function refusalNamed(
+  name: string,
+  said: Omit<Refusal, "reason">,
+  retried: Reason,
+): Refusal | undefined {
+  if (isReason(name)) return { reason: name, ...said };
+  if (!REASON_NAME.test(name)) return undefined;
+  return {
+    ...said,
+    reason: said.retryAfterMs === undefined ? "INTERNAL" : retried,
+    message: `${name}, a reason that only a later release knows: ${said.message}`,
+    metadata: { unknownReason: name },
+  };
 }

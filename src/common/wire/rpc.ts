@@ -255,7 +255,9 @@ export function methodRow<Request, Answer>(
   const { retry = "read", admission = "other", masks } = declaration;
   const { answerType, path, requestType, streamsAnswers } = protoMethod(service, method);
   const request = serializer(requestType, declaration.request ?? described<Request>());
-  const answer = serializer(answerType, declaration.answer ?? described<Answer>());
+  const answer = serializer(answerType, declaration.answer ?? described<Answer>(), {
+    keepsUnknown: true,
+  });
   return {
     path,
     kind: streamsAnswers ? "serverStream" : "unary",

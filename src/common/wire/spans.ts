@@ -14,7 +14,10 @@ import type {
 } from "./api.ts";
 
 /** In key order; one for a keyspace that was never split. */
-export function spansOf({ group, spans }: KeyspaceRecord): readonly SpanInShard[] {
+export function spansOf({
+  group,
+  spans,
+}: Pick<KeyspaceRecord, "group" | "spans">): readonly SpanInShard[] {
   return spans ?? [{ span: WHOLE_SPAN, group }];
 }
 

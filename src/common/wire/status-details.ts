@@ -9,7 +9,7 @@
 
 import { Metadata, status } from "@grpc/grpc-js";
 import { isError } from "../base/result.ts";
-import { ERROR_DOMAIN, isReason, type Reason, reasonRow } from "./errors.ts";
+import { ERROR_DOMAIN, type Reason, reasonRow } from "./errors.ts";
 import type { Descriptor } from "./generated/messages.ts";
 import { type Codec, Flaw, mapped, optional, tolerant } from "./protobuf/codec.ts";
 import {
@@ -23,7 +23,7 @@ import {
 } from "./protobuf/messages.ts";
 import { bytes, string, varint } from "./protobuf/scalars.ts";
 import { ProtoType } from "./protobuf/schema.ts";
-import { refusal as refuse } from "./refusal.ts";
+import { refusal as refuse, refusalNamed } from "./refusal.ts";
 import { descriptor, type Refusal } from "./rpcs/records.ts";
 
 export const DETAILS_KEY = "grpc-status-details-bin";
@@ -101,12 +101,12 @@ const ownershipDetail = detail(
   inferred({ descriptors: list(tolerant(descriptor)) }),
 );
 
-/** An error inside a stream's message. A reason of a later release is read as `fallback`. */
+/** An error inside a stream's message. `fallback` stands for one that may be retried blindly. */
 export function streamedRefusalOr(fallback: Reason): Codec<Refusal> {
   return mapped(
     rpcStatus,
     (outer) =>
-      rpcStatusToRefusal(outer) ??
+      rpcStatusToRefusal(outer, fallback) ??
       refuse(fallback, `rejected without a known reason: ${outer.message}`),
     refusalToRpcStatus,
   );
@@ -215,27 +215,29 @@ function oneLine(text: string, charsMax: number): string {
 }
 
 /** The refusal in the details of a status; undefined when they are none of ours, or broken. */
-export function detailsToRefusal(encoded: Uint8Array): Refusal | undefined {
+export function detailsToRefusal(
+  encoded: Uint8Array,
+  retried: Reason = "UNCERTAIN",
+): Refusal | undefined {
   const outer = statusProto.decode(encoded);
-  return outer instanceof Flaw ? undefined : rpcStatusToRefusal(outer);
+  return outer instanceof Flaw ? undefined : rpcStatusToRefusal(outer, retried);
 }
 
-function rpcStatusToRefusal(outer: RpcStatus): Refusal | undefined {
+function rpcStatusToRefusal(outer: RpcStatus, retried: Reason): Refusal | undefined {
   const { details } = outer;
   const info = part(details, errorInfo);
-  if (info === undefined || info.domain !== ERROR_DOMAIN || !isReason(info.reason))
-    return undefined;
+  if (info === undefined || info.domain !== ERROR_DOMAIN) return undefined;
   const delay = part(details, retryInfo)?.retryDelay;
   const violation = part(details, badRequest)?.fieldViolations[0];
   const owners = part(details, ownershipDetail)?.descriptors ?? [];
-  return {
-    reason: info.reason,
+  const said = {
     message: outer.message,
     metadata: info.metadata,
     field: violation?.field,
     retryAfterMs: delay ? durationToMs(delay.seconds, delay.nanos) : undefined,
     descriptors: owners.flatMap(({ value }) => (value instanceof Flaw ? [] : [value])),
   };
+  return refusalNamed(info.reason, said, retried);
 }
 
 /** Checks a descriptor from another source against the bounds of the wire. */
@@ -258,9 +260,9 @@ function durationToMs(seconds: number, nanos: number): number {
 }
 
 /** What the other side has said; undefined: no answer came, or none that the contract knows. */
-export function refusalInError(error: unknown): Refusal | undefined {
+export function refusalInError(error: unknown, retried?: Reason): Refusal | undefined {
   const details = detailsOf(error);
-  return details === undefined ? undefined : detailsToRefusal(details);
+  return details === undefined ? undefined : detailsToRefusal(details, retried);
 }
 
 /** What the adapter knows of a call that failed. */
@@ -277,7 +279,7 @@ export interface FailedCall {
  * sent is TRANSIENT, a mutation that was sent is UNCERTAIN, a read is simply asked elsewhere.
  */
 export function fromGrpcError(error: unknown, call: FailedCall): Refusal {
-  const known = refusalInError(error);
+  const known = refusalInError(error, call.mutates ? "UNCERTAIN" : "TRANSIENT");
   if (known !== undefined) return known;
   const code = codeOf(error);
   const codeName = code === undefined ? "no status" : (status[code] ?? `status ${code}`);

@@ -215,7 +215,7 @@ export interface AdminStatus {
 
 export interface GroupStatus {
   readonly group: number;
-  readonly role: "leader" | "follower" | "candidate" | "preCandidate";
+  readonly role: "leader" | "follower" | "candidate" | "preCandidate" | "unknown";
   readonly term: number;
   readonly leaderServerId: number | undefined;
   readonly commitIndex: number;

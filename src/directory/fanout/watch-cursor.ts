@@ -21,7 +21,7 @@ import type { EventHistory, RevisionEvents } from "./history.ts";
 import { OwnerIndex } from "./owner-index.ts";
 
 export interface CausedChange<R = RangeRecord> extends RecordChange<R> {
-  readonly cause: EventCause;
+  readonly cause: EventCause | "unknown";
   /** Set if an owner with this epoch has released the range to the watching node (law 54). */
   readonly releasedEpoch?: number | undefined;
 }

@@ -42,6 +42,15 @@ const slowNode: Words = ({ subject }) => [
   "fix the cause on the node, which is then used again without a restart",
 ];
 
+/** During an upgrade, another server may find a problem of a kind that this one does not know. */
+function ofLaterRelease(kind: string): Words {
+  return ({ subject }) => [
+    "warning",
+    `${subject} has the problem ${kind}`,
+    "ask a server of the newest release, which knows this kind of problem",
+  ];
+}
+
 /** Adds up the findings of several shards. The first one's cause stands for all. */
 export function problemsOf(findings: readonly Finding[]): Problem[] {
   const merged = new Map<string, Finding>();
@@ -53,7 +62,8 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
   const problems = [...merged.values()].map((finding) => {
     const { cause, count = 0, keyspace, kind, subject } = finding;
     const isSlowNode = kind === "storeFails" && faultIn(cause) === "slowNode";
-    const [severity, summary, usual] = (isSlowNode ? slowNode : WORDS[kind])(finding);
+    const words = Object.hasOwn(WORDS, kind) ? WORDS[kind] : ofLaterRelease(kind);
+    const [severity, summary, usual] = (isSlowNode ? slowNode : words)(finding);
     const keyspaces = keyspace === undefined ? [] : [keyspace];
     const remedy = finding.remedy ?? usual;
     return {

@@ -26,6 +26,7 @@ import { badPageToken, pageLimit } from "../server/features/directory/range-page
 import type { Span } from "../../common/base/span.ts";
 import { refusal } from "../../common/wire/refusal.ts";
 import { spansOf } from "../../common/wire/spans.ts";
+import { isUsable, unusableText } from "../../common/wire/rpcs/keyspaces.ts";
 
 /** Where a read learns a shard's revision: the start of a span never leaves its shard. */
 export interface Probe {
@@ -101,13 +102,14 @@ export class KeyspaceList {
     const refused = this.ids.has(keyspace) ? undefined : await this.refresh();
     const found = this.byName(keyspace);
     if (found !== undefined) return ok(found);
+    if (this.ids.has(keyspace)) return failed(refusal("INVALID", unusableText(keyspace)));
     const message = `there is no keyspace "${keyspace}"; create it first, or check the name`;
     return failed(
       refused ?? refusal("NOT_FOUND", message, { metadata: { keyspace }, field: "keyspace" }),
     );
   }
 
-  /** undefined: the copy does not list it. */
+  /** undefined: the copy does not list it, or only a later release can use it. */
   byId(keyspaceId: number): KeyspaceRecord | undefined {
     return this.#byId.get(keyspaceId);
   }
@@ -162,7 +164,7 @@ export class KeyspaceList {
     if (!answer.ok) return answer.error;
     const { keyspaces, staleness } = answer.value;
     this.#copy = answer.value;
-    this.#byId = new Map(keyspaces.map((keyspace) => [keyspace.keyspaceId, keyspace]));
+    this.#byId = new Map(keyspaces.filter(isUsable).map((one) => [one.keyspaceId, one]));
     this.#currentAtMs = sentAtMs - (staleness ? (staleness.confirmedMsAgo ?? Infinity) : 0);
     if (this.unavailable.length === 0) this.#whole = { list: this.#copy, atMs: this.#currentAtMs };
     this.ids.clear();

@@ -9,6 +9,7 @@ import { isReason, reasonRow } from "../../common/wire/errors.ts";
 import { descriptorToJson, fieldsOf, itemsOf, jsonToDescriptor } from "./descriptor-json.ts";
 import { localRefusal } from "./errors.ts";
 import type { Signal } from "./signals.ts";
+import { refusalNamed } from "../../common/wire/refusal.ts";
 
 /** The HTTP error response of a storage node. */
 export interface HttpRefusal {
@@ -45,7 +46,7 @@ export interface HttpFailure {
 
 /** Converts a failed HTTP request to a signal. {@link nextStep} says what the client does next. */
 export function httpToSignal({ address, body, mutates }: HttpFailure): Signal {
-  const refusal = body === undefined ? undefined : textToRefusal(body);
+  const refusal = body === undefined ? undefined : textToRefusal(body, mutates);
   if (refusal !== undefined) return { refusal, isAnswered: true };
   const metadata = { address };
   if (!mutates) {
@@ -56,7 +57,7 @@ export function httpToSignal({ address, body, mutates }: HttpFailure): Signal {
   return { refusal: localRefusal("UNCERTAIN", message, { metadata }), isAnswered: false };
 }
 
-function textToRefusal(text: string): Refusal | undefined {
+function textToRefusal(text: string, mutates: boolean): Refusal | undefined {
   let body: unknown;
   try {
     body = JSON.parse(text);
@@ -65,14 +66,18 @@ function textToRefusal(text: string): Refusal | undefined {
   }
   const error = fieldsOf(fieldsOf(body)["error"]);
   const { descriptors, field, message, metadata, reason, retryAfterMs } = error;
-  if (typeof reason !== "string" || !isReason(reason)) return undefined;
+  if (typeof reason !== "string") return undefined;
+  // Other programs send an `error.reason` too, but no descriptors.
+  if (!isReason(reason) && !Array.isArray(descriptors)) return undefined;
   const isDelay = typeof retryAfterMs === "number" && retryAfterMs >= 0;
-  return localRefusal(reason, typeof message === "string" ? message : reason, {
+  const said = {
+    message: typeof message === "string" ? message : reason,
     metadata: textsOf(metadata),
     field: typeof field === "string" ? field : undefined,
     retryAfterMs: isDelay ? Math.min(retryAfterMs, RETRY_MS_MAX) : undefined,
     descriptors: itemsOf(descriptors).flatMap((one) => jsonToDescriptor(one) ?? []),
-  });
+  };
+  return refusalNamed(reason, said, mutates ? "UNCERTAIN" : "TRANSIENT");
 }
 
 const RETRY_MS_MAX = 3_600_000;

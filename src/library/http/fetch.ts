@@ -269,7 +269,7 @@ export function failureOf(
   // The reason is repeated in a header, for HEAD and for a body that middleware has compressed.
   const reason = headers["cadastre-reason"];
   const isReadable = method !== "HEAD" && headers["content-encoding"] === undefined;
-  const error = { reason, metadata: { cause: headers[CAUSE_HEADER] } };
+  const error = { reason, metadata: { cause: headers[CAUSE_HEADER] }, descriptors: [] };
   const text = isReadable ? body.toString() : JSON.stringify({ error });
   const signal = httpToSignal({ address, mutates: true, body: text });
   if (signal.isAnswered) return failed(signal);

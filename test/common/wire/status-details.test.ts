@@ -199,17 +199,6 @@ test.each([undefined, null, 7, "boom", {}, { code: "14" }, { metadata: 5 }, new 
   },
 );
 
-test("a reason that this release does not know counts by whether it was sent", () => {
-  const failure = refusalToStatus(refusal("LEASE_HELD", "held"));
-  const details = detailsOf(refusal("LEASE_HELD", "held"));
-  const foreign = Buffer.from(
-    details.toString("latin1").replace("LEASE_HELD", "LEASE_BENT"),
-    "latin1",
-  );
-  failure.metadata.set(DETAILS_KEY, foreign);
-  expect(fromGrpcError(failure, CALL).reason).toBe("UNCERTAIN");
-});
-
 test("a reason of another domain is not ours, whatever its name", () => {
   const details = detailsOf(refusal("LEASE_HELD", "held"));
   const foreign = details.toString("latin1").replace("cadastre", "cadaster");

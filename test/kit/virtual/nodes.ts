@@ -22,6 +22,8 @@ export class VirtualNodes {
   readonly cluster: VirtualCluster;
   readonly cadastre: Cadastre;
   readonly client: Client;
+  /** Has made `client`. Its `tamper` applies to command lines too. */
+  readonly clients: VirtualClients;
   readonly nodes = new Map<string, StorageNode>();
   /** "a+" for each range that node a acquired, "a-" for each that it lost. */
   readonly events: string[] = [];
@@ -36,7 +38,8 @@ export class VirtualNodes {
       (options instanceof VirtualCluster ? options : new VirtualCluster(options));
     const { clock } = this.cluster;
     const directories = (this.#directories = earlier ? earlier.#directories : new MemoryNodeData());
-    this.client = new VirtualClients(this.cluster).client(earlier ? "again" : "test");
+    this.clients = new VirtualClients(this.cluster);
+    this.client = this.clients.client(earlier ? "again" : "test");
     this.cadastre = cadastreOf(this.client, clock, {
       openNodeData: (dir) => directories.open(dir),
     });
@@ -70,6 +73,7 @@ export class VirtualNodes {
   /** Runs a command line, which is split at spaces. */
   async cli(line: string, terminal: Partial<Terminal> = {}): Promise<CliRun> {
     const clients = new VirtualClients(this.cluster);
+    clients.tamper = this.clients.tamper;
     const running = startCommand(line.split(" "), {
       clock: this.cluster.clock,
       connect: () => ({

@@ -11,12 +11,16 @@ import { CliError, usageError } from "../../messages/failure.ts";
 import { FIRST_SHARD, type GroupId } from "../../../common/base/brands.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
 import { joinPartial } from "./partial.ts";
+import { isUsable, unusableText } from "../../../common/wire/rpcs/keyspaces.ts";
+import { localError } from "../../../library/client/errors.ts";
 
 const NAMES_SHOWN_MAX = 10;
 
 export interface AllKeyspaces extends PartialAnswer {
   readonly header: Header;
   readonly keyspaces: readonly KeyspaceRecord[];
+  /** The names of the others, which only a later release can use. */
+  readonly unusable: readonly string[];
 }
 
 /** Only `withCounts` asks the shards, and a dead one leaves its keyspaces uncounted (law 41). */
@@ -35,8 +39,10 @@ export async function listAllKeyspaces(
     pages.push(page);
     pageToken = page.nextPageToken;
   }
-  const keyspaces = pages.flatMap((page) => page.keyspaces);
-  return { header: first.header, keyspaces, ...joinPartial(pages) };
+  const listed = pages.flatMap((page) => page.keyspaces);
+  const keyspaces = listed.filter(isUsable);
+  const unusable = listed.filter((one) => !isUsable(one)).map(({ name }) => name);
+  return { header: first.header, keyspaces, unusable, ...joinPartial(pages) };
 }
 
 /** The keyspace of this name; undefined means the only one. */
@@ -47,9 +53,12 @@ export async function findKeyspace(
 ): Promise<KeyspaceRecord> {
   const found = name === undefined ? undefined : await readKeyspace(client, name, options);
   if (found?.record !== undefined) return found.record;
-  const { keyspaces } = await listAllKeyspaces(client, options);
+  const all = await listAllKeyspaces(client, options);
+  const { keyspaces, unusable } = all;
   const [only, ...others] = keyspaces;
-  if (name !== undefined) return keyspaceNamed(keyspaces, name);
+  if (name !== undefined) return keyspaceNamed(all, name);
+  if (unusable[0] !== undefined)
+    throw usageError(unusableText(unusable[0]), "or name another one with --keyspace");
   if (only === undefined) {
     throw new CliError({
       message: "there is no keyspace yet",
@@ -64,9 +73,10 @@ export async function findKeyspace(
   );
 }
 
-export function keyspaceNamed(keyspaces: readonly KeyspaceRecord[], name: string): KeyspaceRecord {
+export function keyspaceNamed({ keyspaces, unusable }: AllKeyspaces, name: string): KeyspaceRecord {
   const found = keyspaces.find((keyspace) => keyspace.name === name);
   if (found !== undefined) return found;
+  if (unusable.includes(name)) throw localError("INVALID", unusableText(name));
   throw noSuchKeyspace(name, keyspaces);
 }
 

@@ -1,7 +1,6 @@
 // The options that say how a keyspace is balanced. `keyspace update` sends them in the balancer's
 // own call, so that they take effect together with `--balancer`.
 import { type Command, Option } from "commander";
-import type { Placement } from "../../../common/base/keyspace-settings.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import type {
@@ -24,7 +23,7 @@ export function addOptions(command: Command): void {
   command.addOption(mode.choices(["act", "advise"]));
 }
 
-export function checkPlacement(options: Options, placement: Placement | undefined): void {
+export function checkPlacement(options: Options, placement: KeyspaceRecord["placement"]): void {
   if (options.balanceBy === "load" && placement !== "auto") {
     throw usageError("--balance-by: only for automatic placement", "add --placement auto");
   }
@@ -51,7 +50,11 @@ export async function update(
   return [`Keyspace ${name}: ${balancingText(settings)}.`];
 }
 
-export function balancingText({ adviseOnly, balanceBy, splitBytes }: Settings): string {
+export function balancingText({
+  adviseOnly,
+  balanceBy,
+  splitBytes,
+}: Omit<Settings, "balanceBy"> & Pick<KeyspaceRecord, "balanceBy">): string {
   const when = balanceBy === "load" ? "" : " while it is balanced by load";
   const splits = splitBytes === 0 ? "no splits by size" : `splits above ${splitBytes} bytes${when}`;
   return [

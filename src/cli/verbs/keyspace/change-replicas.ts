@@ -14,6 +14,7 @@ import { CliError, usageError } from "../../messages/failure.ts";
 import { afterChange, poll } from "../../messages/follow-up.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 import { type Options, settingsOf, unstatedMinimum } from "./copy-options.ts";
+import { usable } from "../../../library/client/shards/keyspace-list.ts";
 
 const POLL_MS = 1_000;
 const POLLS_PER_NOTE = 10;
@@ -104,7 +105,7 @@ export async function raiseMinimum(
     await world.sleep(POLL_MS);
   }
   const raising = client.keyspaces.updateKeyspace({ keyspace: name, minInSync }, call);
-  return (await afterChange(done, raising)).keyspace;
+  return usable((await afterChange(done, raising)).keyspace);
 }
 
 async function hasMoves({ call, client }: Waiting, keyspace: KeyspaceRecord): Promise<boolean> {

@@ -43,6 +43,7 @@ import { durationToText } from "../../render/duration.ts";
 import { keyspaceJson } from "../../render/json.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { usable } from "../../../library/client/shards/keyspace-list.ts";
 
 /** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
 const PARTITIONS_DEFAULT = 64;
@@ -221,11 +222,12 @@ async function updateKeyspace(
     const copying = resizing.changeOf(before, options);
     const request = { keyspace: name, ...given, ...terms, ...placement, ...copying?.now };
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
-    let { keyspace } = changesRecord
+    const updated = changesRecord
       ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
           throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
         })
-      : { keyspace: before };
+      : undefined;
+    let keyspace = usable(updated?.keyspace ?? before);
     for (const line of resizing.warnings(before, keyspace)) context.note(line);
     const isLeftToCluster = options.minInSync === undefined && keyspace.pendingMinInSync;
     if (copying?.minInSyncLater !== undefined && !isLeftToCluster) {

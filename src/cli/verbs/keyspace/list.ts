@@ -11,6 +11,7 @@ import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import * as copies from "./copy-options.ts";
 import { placementText } from "./placement-options.ts";
 import { tenantsText } from "./tenants.ts";
+import { unusableText } from "../../../common/wire/rpcs/keyspaces.ts";
 
 const KEYSPACE_COLUMNS: readonly Column[] = [
   { title: "KEYSPACE" },
@@ -28,7 +29,7 @@ const KEYSPACE_COLUMNS: readonly Column[] = [
 export async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
     const counted = { ...call, withCounts: true };
-    const { header, keyspaces, ...partial } = await listAllKeyspaces(client, counted);
+    const { header, keyspaces, unusable, ...partial } = await listAllKeyspaces(client, counted);
     context.print({
       json: () => ({
         header: headerJson(header),
@@ -41,7 +42,8 @@ export async function listKeyspaces(world: VerbWorld, context: CliContext): Prom
         }).join("\n"),
     });
     notePartial(context, partial);
-    if (keyspaces.length === 0)
+    for (const name of unusable) context.note(`Not listed: ${unusableText(name)}.`);
+    if (keyspaces.length + unusable.length === 0)
       context.note(
         "There are no keyspaces. Create one: cadastre keyspace create NAME --placement auto",
       );

@@ -5,6 +5,7 @@ import type { Placement, PlacementSettings } from "../../../common/wire/api.ts";
 import { checkLabels } from "../directory/nodes.ts";
 import { usageError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 
 export interface PlacementOptions {
   readonly placement?: Placement;
@@ -13,15 +14,19 @@ export interface PlacementOptions {
   readonly anyLabels?: boolean;
 }
 
+type Placed = Pick<KeyspaceRecord, keyof PlacementSettings>;
+
 /** All three settings, as the options change them; undefined: no such option is given. */
 export function placementOf(
   options: PlacementOptions,
-  before: PlacementSettings = {},
+  before: Placed = {},
 ): PlacementSettings | undefined {
   const { anyLabels, reassignAfter, requireLabel } = options;
   if ((options.placement ?? reassignAfter ?? requireLabel ?? anyLabels) === undefined)
     return undefined;
   const placement = options.placement ?? before.placement ?? "manual";
+  if (placement === "unknown")
+    throw usageError("only a later release knows the keyspace's placement", "upgrade the CLI");
   if (placement === "manual" && (reassignAfter ?? requireLabel) !== undefined) {
     const flag = reassignAfter === undefined ? "--require-label" : "--reassign-after";
     throw usageError(
@@ -37,9 +42,9 @@ export function placementOf(
   };
 }
 
-export function placementText(settings: PlacementSettings): string {
+export function placementText(settings: Placed): string {
   const { placement = "manual", reassignAfterMs = 0, requiredLabels = {} } = settings;
-  if (placement === "manual") return "manual";
+  if (placement !== "auto") return placement;
   return [
     "auto",
     ...(reassignAfterMs === 0 ? [] : [`reassigned after ${durationToText(reassignAfterMs)}`]),

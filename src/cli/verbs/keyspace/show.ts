@@ -78,7 +78,7 @@ async function readDetails(
   call: CallOptions,
 ): Promise<KeyspaceDetails> {
   const all = await listAllKeyspaces(client, { ...call, withCounts: true });
-  const keyspace = keyspaceNamed(all.keyspaces, name);
+  const keyspace = keyspaceNamed(all, name);
   const shards = spansOf(keyspace).map(({ group }) => group);
   const silent = all.unavailableGroups?.filter((group) => shards.includes(group)) ?? [];
   const partial = silent.length === 0 ? {} : { unavailableGroups: silent };

@@ -1,12 +1,6 @@
 // The lines of `cadastre watch`: one for each change, for people and as JSON. A hash keyspace's
 // keys are tokens, so the kind of each keyspace must be known before its lines are made.
-import type {
-  Cause,
-  Header,
-  RangeChange,
-  RangeRecord,
-  WatchFrame,
-} from "../../../common/wire/api.ts";
+import type { Header, RangeChange, RangeRecord, WatchFrame } from "../../../common/wire/api.ts";
 import type { JsonValue } from "../../context.ts";
 import type { KindOf } from "../directory/keyspace-kinds.ts";
 import { tokenText } from "../directory/options.ts";
@@ -18,7 +12,7 @@ import { countText } from "../../render/table.ts";
 
 type SnapshotFrame = Extract<WatchFrame, { kind: "snapshot" }>;
 
-const CAUSE_TEXT: Readonly<Record<Cause, string>> = {
+const CAUSE_TEXT: Readonly<Record<RangeChange["cause"], string>> = {
   keyspaceCreated: "keyspace created",
   rangesDefined: "ranges defined",
   imported: "imported",
@@ -34,6 +28,7 @@ const CAUSE_TEXT: Readonly<Record<Cause, string>> = {
   split: "split",
   merged: "merged",
   boundsWished: "split or merge requested",
+  unknown: "changed",
 };
 
 /** `rev 231  demo  [g, m)  epoch 214 -> 231  node-3 -> node-8  granted` */

@@ -253,8 +253,15 @@ export interface Serializer<T> {
   readonly decode: (bytes: Uint8Array) => T | Flaw;
 }
 
-/** Binds and compiles the codec when it is first used, because a process uses few of them. */
-export function serializer<T>(type: ProtoType, codec: Codec<T>): Serializer<T> {
+/**
+ * Binds and compiles the codec when it is first used, because a process uses few of them. With
+ * `keepsUnknown`, an enum value of a later release is read as "unknown", and otherwise rejected.
+ */
+export function serializer<T>(
+  type: ProtoType,
+  codec: Codec<T>,
+  { keepsUnknown = false }: { readonly keepsUnknown?: boolean } = {},
+): Serializer<T> {
   const { fullName, name } = type;
   const shape = { number: OUTERMOST, type: "TYPE_MESSAGE", isRepeated: false, rules: {} };
   const outermost: ProtoField = { name, fullName, ...shape, target: () => type };
@@ -264,7 +271,8 @@ export function serializer<T>(type: ProtoType, codec: Codec<T>): Serializer<T> {
     decode: (bytes) => {
       const field = (bound ??= codec(outermost));
       try {
-        return field.finish(field.read(new Reader(bytes), LENGTH_DELIMITED, undefined));
+        const reader = new Reader(bytes, keepsUnknown);
+        return field.finish(field.read(reader, LENGTH_DELIMITED, undefined));
       } catch (error) {
         if (error === MALFORMED) return NOT_A_MESSAGE;
         throw error;

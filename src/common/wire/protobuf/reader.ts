@@ -23,12 +23,15 @@ const LENGTH_BYTES = 5;
 export const MALFORMED: Error = new Error("the bytes are not a protobuf message");
 
 export class Reader {
+  /** It reads an answer, whose enums may have values of a later release. */
+  readonly keepsUnknown: boolean;
   readonly #buffer: Buffer;
   #at = 0;
   /** End of the innermost message that is being read. */
   #end: number;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, keepsUnknown = false) {
+    this.keepsUnknown = keepsUnknown;
     this.#buffer = Buffer.isBuffer(bytes)
       ? bytes
       : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -139,7 +142,7 @@ export class Reader {
     for (let at = 0; at < LENGTH_BYTES; at++) {
       whole[at] = ((length >>> (7 * at)) & 0x7f) | (at < LENGTH_BYTES - 1 ? 0x80 : 0);
     }
-    return new Reader(whole.subarray(0, LENGTH_BYTES + length));
+    return new Reader(whole.subarray(0, LENGTH_BYTES + length), this.keepsUnknown);
   }
 
   #byte(): number {

@@ -18,6 +18,14 @@ export const UINT32_MAX: number = 2 ** 32 - 1;
 const REPLICATION_CUT_CHARS = 200;
 const UINT64_MAX_BYTES = Uint8Array.of(255, 255, 255, 255, 255, 255, 255, 255, 255, 1);
 
+/** Stands in an answer for an enum value, or a word of a list, that a later release has added. */
+export const UNKNOWN = "unknown";
+export type Unknown = typeof UNKNOWN;
+/** No enum has this value, so "unknown" stays that in an answer that a router passes on. */
+const UNKNOWN_NUMBER = 2 ** 31 - 1;
+/** What was read in place of such a value. */
+const LATER = Symbol("of a later release");
+
 /** A number that the field cannot hold is sent as its largest value, which receivers reject. */
 export function varint<T>(
   types: readonly string[],
@@ -122,17 +130,37 @@ export function enumOf<Word extends string>(
     }
     const nameOf = (wire: number | bigint): string =>
       [...values].find(([, number]) => number === wire)?.[0] ?? String(wire);
-    return varint<Word>(
+    const inner = varint<Word>(
       ["TYPE_ENUM"],
       (wire) => words.get(wire) ?? new Flaw(`is ${nameOf(wire)}, which is not valid here`),
       (word, writer) => {
         const number = numbers.get(word);
         if (number !== undefined) return number;
+        if (word === UNKNOWN && !writer.checksTypes) return UNKNOWN_NUMBER;
         const isDefault = isBlank(word) || (zeroMeans !== undefined && word === names[zeroMeans]);
         if (!isDefault) rejectType(writer, word, `one of ${[...numbers.keys()].join(", ")}`);
         return 0;
       },
     )(field);
+    const declared = new Set<unknown>(values.values());
+    return keepingUnknown(inner, (raw) => declared.has(raw));
+  };
+}
+
+/** The same codec, typed for a field of an answer that is written by hand. */
+export function orUnknown<T>(codec: Codec<T>): Codec<T | Unknown> {
+  return codec as Codec<T | Unknown>;
+}
+
+/** Only the types of answers have the word "unknown", and only their readers give it. */
+function keepingUnknown<Word>(inner: Field<Word>, isKnown: (raw: unknown) => boolean): Field<Word> {
+  return {
+    ...inner,
+    read: (reader, tag, before) => {
+      const raw = inner.read(reader, tag, before);
+      return reader.keepsUnknown && !isKnown(raw) ? LATER : raw;
+    },
+    finish: (raw) => (raw === LATER ? (UNKNOWN as Word) : inner.finish(raw)),
   };
 }
 
@@ -191,11 +219,13 @@ export function textFlaw(value: string, rules: TextRules): Flaw | undefined {
 
 /** A string that is one of these words. */
 export function word<const Word extends string>(...words: readonly Word[]): Codec<Word> {
-  return mapped<Word, string>(
+  const exact = mapped<Word, string>(
     string,
     (wire) => words.find((one) => one === wire) ?? new Flaw(`is ${wire}, which is not valid here`),
     (value) => value,
   );
+  const known = new Set<unknown>(["", ...words]);
+  return (field) => keepingUnknown(exact(field), (raw) => known.has(raw));
 }
 
 /** Bytes without a copy. They keep the whole received message in memory. */

@@ -18,7 +18,7 @@ import type {
 import { ITEMS_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { word } from "../protobuf/scalars.ts";
+import { orUnknown, word } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { header } from "./common.ts";
 
@@ -75,7 +75,8 @@ export type CopyRefusal =
   | "NOT_OWNER"
   | "SESSION_CLOSED"
   | "NO_SUCCESSOR"
-  | "WRONG_GROUP";
+  | "WRONG_GROUP"
+  | "unknown";
 
 export interface ReportCopiesAnswer {
   readonly header: Header;
@@ -92,14 +93,16 @@ const copyReport: Codec<CopyReport> = described(
 );
 
 const copyRefusal: Codec<CopyRefusal | undefined> = mapped(
-  word(
-    "",
-    "NOT_FOUND",
-    "STALE_EPOCH",
-    "NOT_OWNER",
-    "SESSION_CLOSED",
-    "NO_SUCCESSOR",
-    "WRONG_GROUP",
+  orUnknown(
+    word(
+      "",
+      "NOT_FOUND",
+      "STALE_EPOCH",
+      "NOT_OWNER",
+      "SESSION_CLOSED",
+      "NO_SUCCESSOR",
+      "WRONG_GROUP",
+    ),
   ),
   (told) => (told === "" ? undefined : told),
   (refused) => refused ?? "",

@@ -34,7 +34,17 @@ import {
 } from "../limits.ts";
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers } from "../protobuf/messages.ts";
-import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import {
+  bool,
+  enumOf,
+  flag,
+  orUnknown,
+  outOfBounds,
+  text,
+  uint32,
+  uint64,
+  UNKNOWN,
+} from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import { header } from "./common.ts";
 import { splitKeys } from "./imports.ts";
@@ -54,8 +64,11 @@ export type DataKind = "none" | "shared" | "local";
 
 export type { CopySettings, Placement, PlacementSettings } from "../../base/keyspace-settings.ts";
 
-/** A keyspace's settings and range counts, as the cluster reports them. */
-export interface KeyspaceRecord extends OptionalSettings {
+/**
+ * A keyspace's settings and range counts, as the cluster reports them. A value that a later
+ * release has added is "unknown".
+ */
+export interface KeyspaceRecord extends Omit<OptionalSettings, "placement" | "balanceBy"> {
   readonly name: string;
   readonly keyspaceId: number;
   readonly kind: KeyspaceKind;
@@ -63,9 +76,11 @@ export interface KeyspaceRecord extends OptionalSettings {
   readonly hashFunction: HashFunction | undefined;
   readonly leaseMode: LeaseMode;
   readonly dataKind: DataKind;
+  readonly placement?: OptionalSettings["placement"] | "unknown";
+  readonly balanceBy?: OptionalSettings["balanceBy"] | "unknown";
   readonly leaseDurationMs: number;
   readonly renewIntervalMs: number;
-  readonly state: "creating" | "ready";
+  readonly state: "creating" | "ready" | "unknown";
   readonly group: GroupId;
   readonly createdRevision: Revision;
   readonly rangeCount: number;
@@ -89,6 +104,27 @@ export interface KeyspaceRecord extends OptionalSettings {
   readonly missingCopies?: number | undefined;
   /** Only if shard splits have divided it: in key order. `group` is then that of the first. */
   readonly spans?: readonly SpanInShard[] | undefined;
+}
+
+/** A record that may be of a keyspace which only a later release can use. */
+export interface ListedKeyspace extends Omit<
+  KeyspaceRecord,
+  "kind" | "hashFunction" | "leaseMode" | "dataKind"
+> {
+  readonly kind: KeyspaceKind | "unknown";
+  readonly hashFunction: HashFunction | "unknown" | undefined;
+  readonly leaseMode: LeaseMode | "unknown";
+  readonly dataKind: DataKind | "unknown";
+}
+
+/** Whether this release knows how the keyspace's keys are placed, leased and stored. */
+export function isUsable(keyspace: ListedKeyspace): keyspace is KeyspaceRecord {
+  const { dataKind, hashFunction, kind, leaseMode } = keyspace;
+  return ![kind, hashFunction, leaseMode, dataKind].includes(UNKNOWN);
+}
+
+export function unusableText(name: string): string {
+  return `keyspace ${name} is of a kind that only a later release knows; upgrade this program`;
 }
 
 export const hashFunction: Codec<HashFunction | undefined> = optional(
@@ -144,12 +180,17 @@ const changeableSettings: Fields<LeaseTerms & OptionalSettings> = {
   ...(optionalSettings as Fields<OptionalSettings>),
 };
 
-const keyspaceRecord: Codec<KeyspaceRecord> = message({
+const listedKeyspace: Codec<ListedKeyspace> = message({
   name,
   keyspaceId: uint64(),
-  ...settings,
+  kind: orUnknown(settings.kind),
+  hashFunction: orUnknown(settings.hashFunction),
+  leaseMode: orUnknown(settings.leaseMode),
+  dataKind: orUnknown(settings.dataKind),
   ...changeableSettings,
-  state: enumOf({ creating: "CREATING", ready: "READY" }),
+  placement: orUnknown(changeableSettings.placement),
+  balanceBy: orUnknown(changeableSettings.balanceBy),
+  state: orUnknown(enumOf({ creating: "CREATING", ready: "READY" })),
   group: uint32(),
   createdRevision: uint64(),
   rangeCount: uint64(),
@@ -190,7 +231,8 @@ export interface CreateKeyspaceAnswer {
 
 const keyspaceAnswer: Codec<CreateKeyspaceAnswer> = message({
   header,
-  keyspace: keyspaceRecord,
+  // It has the kind that the caller has asked for.
+  keyspace: listedKeyspace as Codec<KeyspaceRecord>,
   replayed: bool,
 });
 
@@ -256,7 +298,9 @@ export interface UpdateKeyspaceRequest extends OptionalSettings {
   readonly isImporting?: boolean | undefined;
 }
 
-export type UpdateKeyspaceAnswer = CreateKeyspaceAnswer;
+export interface UpdateKeyspaceAnswer extends Omit<CreateKeyspaceAnswer, "keyspace"> {
+  readonly keyspace: ListedKeyspace;
+}
 
 const updateFields: Fields<UpdateKeyspaceRequest> = {
   requestId,
@@ -288,7 +332,7 @@ export const updateKeyspace: Rpc<
     const keepsTerms = hasOther && leaseDurationMs === 0 && renewIntervalMs === 0;
     return tenantsFlaw(request) ?? (keepsTerms ? request : withLeaseTerms(request));
   }),
-  answer: keyspaceAnswer,
+  answer: message({ header, keyspace: listedKeyspace, replayed: bool }),
   complete: ({ leaseDurationMs = 0, renewIntervalMs = 0, ...input }) => {
     return { ...input, leaseDurationMs, renewIntervalMs };
   },
@@ -331,7 +375,7 @@ function withLeaseTerms<Request extends LeaseTerms>(request: Request): Request |
 
 export interface ListKeyspacesAnswer extends PartialAnswer {
   readonly header: Header;
-  readonly keyspaces: readonly KeyspaceRecord[];
+  readonly keyspaces: readonly ListedKeyspace[];
   readonly nextPageToken: string;
   /** Only from a router that could not ask the directory: the list is its last one. */
   readonly staleness?: Staleness | undefined;
@@ -366,7 +410,7 @@ export const listKeyspaces: Rpc<
   onSplit: "byHandler",
   answer: message({
     header,
-    keyspaces: list(keyspaceRecord),
+    keyspaces: list(listedKeyspace),
     nextPageToken: pageToken,
     staleness,
     shardGroups: optional(numbers({ min: 1 })),

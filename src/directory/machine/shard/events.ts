@@ -32,7 +32,8 @@ export type EventCause =
   | "boundsWished";
 
 export interface ShardEvent<R = RangeRecord> {
-  readonly cause: EventCause;
+  /** "unknown": a router has it from a server of a later release. */
+  readonly cause: EventCause | "unknown";
   readonly keyspaceId: number;
   readonly changes: RecordChanges<R>;
 }

@@ -5,8 +5,10 @@
 
 import type { CallOptions } from "../calls/call.ts";
 import type { ClientKeyspaces } from "../requests.ts";
-import type { Header, KeyspaceRecord } from "../../../common/wire/api.ts";
+import type { Header, KeyspaceRecord, ListedKeyspace } from "../../../common/wire/api.ts";
 import { isName, ITEMS_MAX } from "../../../common/wire/limits.ts";
+import { isUsable, unusableText } from "../../../common/wire/rpcs/keyspaces.ts";
+import { localError } from "../errors.ts";
 
 interface Lister {
   readonly keyspaces: Pick<ClientKeyspaces, "listKeyspaces">;
@@ -22,28 +24,37 @@ interface ListOptions extends ReadOptions {
   readonly names?: readonly string[] | undefined;
 }
 
+/** It leaves out the keyspaces that only a later release can use. */
 export async function keyspacesByName(
   client: Lister,
   options: ListOptions = {},
 ): Promise<ReadonlyMap<string, KeyspaceRecord>> {
-  return (await list(client, options)).records;
+  const { records } = await list(client, options);
+  return new Map([...records.values()].filter(isUsable).map((record) => [record.name, record]));
 }
 
-/** The record is undefined if there is no such keyspace. */
+/** The record is undefined if there is no such keyspace. INVALID: it needs a later release. */
 export async function readKeyspace(
   client: Lister,
   name: string,
   options: ReadOptions,
 ): Promise<{ readonly header: Header; readonly record: KeyspaceRecord | undefined }> {
   const { header, records } = await list(client, { ...options, names: [name] });
-  return { header, record: records.get(name) };
+  const record = records.get(name);
+  return { header, record: record && usable(record) };
+}
+
+/** Throws INVALID for a keyspace that only a later release can use. */
+export function usable(keyspace: ListedKeyspace): KeyspaceRecord {
+  if (isUsable(keyspace)) return keyspace;
+  throw localError("INVALID", unusableText(keyspace.name));
 }
 
 async function list(
   { keyspaces }: Lister,
   { names = [], withCounts = false, ...options }: ListOptions,
-): Promise<{ readonly header: Header; readonly records: Map<string, KeyspaceRecord> }> {
-  const records = new Map<string, KeyspaceRecord>();
+): Promise<{ readonly header: Header; readonly records: Map<string, ListedKeyspace> }> {
+  const records = new Map<string, ListedKeyspace>();
   const detail = withCounts ? { allowPartial: true } : { skipCounts: true };
   // A server would reject the request for a name that no keyspace can have.
   const legal = [...new Set(names)].filter(isName);

@@ -9,7 +9,7 @@
 import { FIRST_SHARD, type GroupId, type Revision } from "../../../common/base/brands.ts";
 import { spanContains } from "../../../common/base/span.ts";
 import { positionOf } from "../../../common/keys/position.ts";
-import type { Header, KeyspaceRecord, KeyspaceShards } from "../../../common/wire/api.ts";
+import type { Header, ListedKeyspace, KeyspaceShards } from "../../../common/wire/api.ts";
 import type { RoutingKey } from "../../../common/wire/rpc.ts";
 import { spansOf } from "../../../common/wire/spans.ts";
 import { linkAborts, sleep } from "../wait.ts";
@@ -47,6 +47,8 @@ export class ShardMapCache {
     if (known === undefined) return undefined;
     const { hashFunction, spans } = known;
     if (at === undefined || spans.length === 1) return spans[0]?.group;
+    // Any server finds the shard of a key that this release cannot hash.
+    if (hashFunction === "unknown") return spans[0]?.group;
     const position = at.mustHash ? positionOf(hashFunction, at.key) : at.key;
     return spans.find(({ span }) => spanContains(span, position))?.group;
   }
@@ -56,7 +58,7 @@ export class ShardMapCache {
   }
 
   /** Keyspaces that an answer of the root has named. */
-  noteKeyspaces({ revision }: Header, records: readonly KeyspaceRecord[]): void {
+  noteKeyspaces({ revision }: Header, records: readonly ListedKeyspace[]): void {
     for (const record of records) {
       const { hashFunction, name } = record;
       this.#put({ name, hashFunction, spans: spansOf(record), revision });

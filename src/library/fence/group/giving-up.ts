@@ -104,6 +104,10 @@ export class GivingUp {
       if (outcomes.some(({ refused }) => refused === "SESSION_CLOSED")) {
         throw refusedHere("SESSION_CLOSED", "another process is using this incarnation");
       }
+      if (outcomes.some(({ refused }) => refused === "unknown")) {
+        const cause = "giving up a range was rejected for a reason that only a later release knows";
+        throw refusedHere("INTERNAL", cause, "the leases will expire; upgrade this program");
+      }
       for (const { rangeId } of await overtaken(this.#with, some, outcomes)) reshaped.add(rangeId);
     }
     if (reshaped.size === 0) return;

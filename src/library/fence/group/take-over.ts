@@ -274,7 +274,11 @@ export class TakeOver {
       const reason = outcomeOf.get(range.rangeId)?.refused;
       if (reason === undefined) continue;
       const what = `this node no longer owns range ${range.rangeId} under epoch ${range.epoch}`;
-      this.#refused(range.rangeId, reason, `${what}; nothing is served under it`);
+      this.#refused(
+        range.rangeId,
+        reason === "unknown" ? "NOT_OWNER" : reason,
+        `${what}; nothing is served under it`,
+      );
       this.#on.step({ kind: "refused", range, revision });
     }
     if (ranges.length === ITEMS_MAX) this.#on.renewSoon();

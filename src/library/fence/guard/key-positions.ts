@@ -53,7 +53,7 @@ export class KeyPositions {
   onHeld({ group, keyspace }: EventRange): void {
     const held = this.#with.groups.find(({ keeper }) => keeper.group === group);
     const stated = held?.keeper.durations.get(keyspace)?.hashFunction;
-    if (stated !== undefined) this.#functions.set(keyspace, stated);
+    if (stated !== undefined && stated !== "unknown") this.#functions.set(keyspace, stated);
   }
 
   keyspaces(): string[] {
@@ -82,6 +82,7 @@ export class KeyPositions {
   #find(keyspace: string): HashFunction | undefined {
     for (const { keeper } of this.#with.groups) {
       const stated = keeper.durations.get(keyspace)?.hashFunction;
+      if (stated === "unknown") return undefined;
       if (stated !== undefined) return stated;
     }
     // The names come from requests, so there can be any number. Beyond this, all are read.

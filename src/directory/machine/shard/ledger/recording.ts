@@ -131,6 +131,7 @@ function causeOf(
     }
     case "successorLifted":
     case "reOnboarded":
+    case "unknown":
       return undefined;
     case "keyspaceCreated":
     case "rangesDefined":
