@@ -74,7 +74,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `src/common/disk src/directory/backup src/directory/machine src/directory/storage
       src/library/fence src/library/level src/library/node src/library/replication src/cli/archive
       src/library/join src/library/request`,
-    tests: "compat/replicated/older-data compat/replicated/data-of-0-5",
+    tests: `compat/replicated/older-data compat/replicated/data-of-0-5
+      compat/replicated/data-of-0-6`,
   },
   {
     sources: "src/directory/fanout src/directory/router src/directory/server/features/watch",

@@ -1,5 +1,7 @@
 /** The CLI of one build, against given servers. */
 
+import { readFileSync } from "node:fs";
+import path from "node:path";
 import { tmpdir } from "node:os";
 import type * as loaders from "../../../src/cli/command-loaders.ts";
 import type * as program from "../../../src/cli/program.ts";
@@ -38,13 +40,18 @@ export class Verbs {
 
   /** Starts `node run` or `demo node`, and waits until it can be granted ranges. */
   async startNode(line: string, dataDir: string, ...more: string[]): Promise<Running> {
-    // Releases up to 0.6.0 lack the flag, and serve all keyspaces without it.
     const isNamed = /--keyspace\b/.test([line, ...more].join(" "));
-    const all = isNamed || this.#binary !== BINARY ? [] : ["--all-keyspaces"];
+    const all = isNamed || !hasAllKeyspaces(this.#binary) ? [] : ["--all-keyspaces"];
     const node = this.spawn(line, "--data-dir", dataDir, ...all, ...more);
     await node.says("session open");
     return node;
   }
+}
+
+/** Releases up to 0.6.0 lack the flag `--all-keyspaces`, and serve all keyspaces without it. */
+function hasAllKeyspaces(binary: string): boolean {
+  const manifest = readFileSync(path.join(binary, "../../../package.json"), "utf8");
+  return !/"version": "0\.[0-6]\./.test(manifest);
 }
 
 /**
