@@ -15,6 +15,7 @@ import * as holdings from "../../src/library/replication/holdings/holdings.ts";
 import { openStore } from "../../src/library/replication/store/open-store.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 import {
+  CLUSTER_VERSIONS,
   LAST_RELEASE,
   moduleOf,
   type Release,
@@ -188,7 +189,8 @@ test("a store with an identity goes back to 0.4.0, and is its node's own afterwa
 
 // Whole nodes run here, so the directory has every record that today's library writes in service.
 test("a node that today's library has started goes back to the last release, and forward again", async () => {
-  const cluster = await RealCluster.start(1);
+  // At a higher fleet version, a node of that release could not register.
+  const cluster = await RealCluster.start(1, { maxClusterVersion: CLUSTER_VERSIONS[LAST_RELEASE] });
   const cadastre = connect(cluster.endpoints, { timeoutMs: WAIT_MS });
   onTestFinished(() => cadastre.close());
   const nodes = new NodeGroup(cluster.endpoints, freshFolder(), counterNode());

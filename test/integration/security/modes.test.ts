@@ -9,7 +9,12 @@ import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import * as library from "../../../src/index.ts";
 import { openLevelStore } from "../../../src/library/level/index.ts";
 import { registerSdk } from "../../library/api/observe/sdk.ts";
-import { LAST_RELEASE, moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
+import {
+  CLUSTER_VERSIONS,
+  LAST_RELEASE,
+  moduleOf,
+  releasedBuild,
+} from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
@@ -32,9 +37,9 @@ function flagsOf(tls: TlsOptions | undefined): string[] {
   return Object.entries(tls ?? {}).map(([name, value]) => `--tls-${name}=${value}`);
 }
 
-async function startCluster(count: number) {
+async function startCluster(count: number, always: Record<string, unknown> = {}) {
   const configs = new Map<number, Record<string, unknown>>();
-  const cluster = await RealCluster.start(count, ({ id }) => configs.get(id) ?? {});
+  const cluster = await RealCluster.start(count, ({ id }) => ({ ...always, ...configs.get(id) }));
   onTestFinished(() => cluster.stop());
   const restart = async (id: number, stage: Stage, probe = "/readyz"): Promise<void> => {
     const tls = atStage(stage, await pki.issue(`peer/${id}`));
@@ -97,7 +102,9 @@ async function startNode(cadastre: library.Cadastre, dataDir: string): Promise<S
 
 test("servers, replicated nodes and a released client turn TLS on and off", SLOW, async () => {
   const released = moduleOf<typeof library>(await releasedBuild(LAST_RELEASE), "index.js");
-  const [{ cluster, open, restart }, sdk] = [await startCluster(3), registerSdk()];
+  // A higher fleet version would refuse that client's lookups.
+  const held = { maxClusterVersion: CLUSTER_VERSIONS[LAST_RELEASE] };
+  const [{ cluster, open, restart }, sdk] = [await startCluster(3, held), registerSdk()];
   const run = (stage: Stage, line: string) =>
     cluster.inProcessVerbs.must(line, ...flagsOf(atStage(stage, admin)));
   await open().ensureKeyspace("kv", { partitions: 3, replicas: 3, minInSync: 2 });
