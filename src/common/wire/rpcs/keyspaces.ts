@@ -6,10 +6,12 @@
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import {
+  type BalanceBy,
   chosenSettings,
   givenSettings,
   mapSettings,
   type OptionalSettings,
+  type Placement,
   type SettingValues,
   versionNeeded,
   withDefaultMinimum,
@@ -76,8 +78,10 @@ export interface KeyspaceRecord extends Omit<OptionalSettings, "placement" | "ba
   readonly hashFunction: HashFunction | undefined;
   readonly leaseMode: LeaseMode;
   readonly dataKind: DataKind;
-  readonly placement?: OptionalSettings["placement"] | "unknown";
-  readonly balanceBy?: OptionalSettings["balanceBy"] | "unknown";
+  /** Default "manual". */
+  readonly placement?: Placement | "unknown" | undefined;
+  /** With "load", busy ranges are split and moved, and idle ones merged. Default "count". */
+  readonly balanceBy?: BalanceBy | "unknown" | undefined;
   readonly leaseDurationMs: number;
   readonly renewIntervalMs: number;
   readonly state: "creating" | "ready" | "unknown";
