@@ -54,6 +54,8 @@ export function upgradeNeededText(
 export const FIRST_FLEET_VERSION = 8;
 /** From this version on, servers and routers refuse unmarked bytes in a hash keyspace's lookup. */
 export const MARKED_LOOKUPS_VERSION = 9;
+/** From this version on, every proxy proves all that it forwards. */
+export const PROVEN_HOPS_VERSION = 9;
 /** What this release's nodes report. It is not released yet, so it may still grow. */
 export const SUPPORTED_FLEET_VERSION: number = MARKED_LOOKUPS_VERSION;
 

@@ -7,6 +7,7 @@
  */
 
 import { type GroupId, type Revision, ROOT_GROUP } from "../../common/base/brands.ts";
+import { FIRST_FLEET_VERSION } from "../../common/base/cluster-version.ts";
 import type * as api from "../../common/wire/api.ts";
 import type { CallDependencies, CallOptions, CallSpec } from "./calls/call.ts";
 import type { ClientOptions } from "./options/client-options.ts";
@@ -56,6 +57,7 @@ const WAIT_MS_MAX = 60_000;
 
 const DEFAULT_DEADLINE_MS = 5_000;
 const SERVERS = new WeakMap<Client, Servers>();
+const FLEET_VERSIONS = new WeakMap<Client, number>();
 
 /** Only of clients that have opened no watch and no route cache. */
 const FORGETTERS = new WeakMap<Client, () => void>();
@@ -72,6 +74,11 @@ export function forgetCluster(client: Client): boolean {
 /** The endpoints for a client that starts later than this one, when the servers may be others. */
 export function currentEndpoints(client: Client): readonly string[] {
   return SERVERS.get(client)?.seeds ?? [];
+}
+
+/** As of the client's last list of keyspaces, which a route cache reads about once a minute. */
+export function knownFleetVersion(client: Client): number {
+  return FLEET_VERSIONS.get(client) ?? FIRST_FLEET_VERSION;
 }
 
 /** Another thread has renewed this node's leases, so this client's calls are a node's too. */
@@ -316,6 +323,7 @@ export class Client {
       },
       listKeyspaces: async (input, options) => {
         const answer = await keyspaces.listKeyspaces(input, options);
+        FLEET_VERSIONS.set(this, answer.fleetVersion ?? FIRST_FLEET_VERSION);
         this.#shardMap.noteKeyspaces(answer.header, answer.keyspaces);
         return answer;
       },

@@ -8,7 +8,11 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { isReason, reasonRow } from "../../common/wire/errors.ts";
 import { descriptorToJson, fieldsOf, itemsOf, jsonToDescriptor } from "./descriptor-json.ts";
 import { localRefusal } from "./errors.ts";
+import { NO_PROOF } from "./routing/attempts/attempt.ts";
 import type { Signal } from "./signals.ts";
+
+/** Repeats the cause of a stranger's denial, for a response whose body cannot be read. */
+export const CAUSE_HEADER = "cadastre-cause";
 import { refusalNamed } from "../../common/wire/refusal.ts";
 
 /** The HTTP error response of a storage node. */
@@ -24,6 +28,7 @@ export function refusalToHttp(refusal: Refusal): HttpRefusal {
   const { descriptors, field, message, metadata, reason, retryAfterMs } = refusal;
   const headers: Record<string, string> = { "content-type": "application/json" };
   if (retryAfterMs !== undefined) headers["retry-after"] = String(Math.ceil(retryAfterMs / 1_000));
+  if (metadata["cause"] === NO_PROOF) headers[CAUSE_HEADER] = NO_PROOF;
   const error = {
     reason,
     message,

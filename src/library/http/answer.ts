@@ -7,7 +7,6 @@ import { type IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { finished, type Readable } from "node:stream";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { refusalToHttp } from "../client/http-signals.ts";
-import { NO_PROOF } from "../client/routing/attempts/attempt.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { Refusal } from "../../common/wire/api.ts";
@@ -43,8 +42,6 @@ import { routedSecretCheck } from "./key-origin.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
-/** Repeats the cause of a stranger's denial, for a response whose body cannot be read. */
-export const CAUSE_HEADER = "cadastre-cause";
 const TIMEOUT_MS_MAX = 2 ** 30;
 const BODY_BYTES_MAX = 1024 * 1024;
 const BODY_READ = "the request body was already read; mount the node before any body parser";
@@ -219,9 +216,7 @@ function refusalToResponse(refusal: Refusal): HttpResponse {
   // A handler that threw is an ordinary status 500 to the caller.
   const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
   const final = hasThrown && { [ANSWERED_HEADER]: "1" };
-  const cause = metadata["cause"] === NO_PROOF && { [CAUSE_HEADER]: NO_PROOF };
-  const headers = { ...response.headers, ...final, ...cause, "cadastre-reason": reason };
-  return { ...response, headers };
+  return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
 }
 
 function rawOf(request: ServedRequest): IncomingMessage {

@@ -8,7 +8,7 @@ import { STATUS_CODES } from "node:http";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import { processTimers } from "../client/grpc/process-time.ts";
-import { httpToSignal } from "../client/http-signals.ts";
+import { CAUSE_HEADER, httpToSignal } from "../client/http-signals.ts";
 import type { Timers } from "../client/ports.ts";
 import type { AttemptControl, Destination } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
@@ -20,7 +20,7 @@ import {
   claimToHeaders,
   ID_ORIGIN_HEADER,
 } from "../request/claim.ts";
-import { CAUSE_HEADER, isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
+import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { endpointOf } from "../http-client/endpoint.ts";
 import { HttpExchange } from "../http-client/exchange.ts";
 import type { NodeAgent } from "../http-client/node-agent.ts";

@@ -19,7 +19,7 @@ import type { Host } from "../host/host.ts";
 import { callerOf, CHOSEN_HEADER } from "../http/caller.ts";
 import { Senders } from "../http/senders.ts";
 import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
-import { provenFirstHop } from "./caller/first-hop.ts";
+import { isPreflight, provenFirstHop, refuseFalseProxy } from "./caller/first-hop.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
 import { isEventSource, REPEAT_HEADER } from "./headers.ts";
@@ -33,7 +33,6 @@ import {
   type ShardingOptions,
   WAITING_MAX,
 } from "./options.ts";
-import { isPreflight } from "./preflight.ts";
 import { presentRequest, restoreSocket, sentHeaders } from "./service/app-request.ts";
 import type { Owner } from "./service/owner.ts";
 import { isWebSocket } from "./upgrade.ts";
@@ -66,6 +65,7 @@ export class Front {
   readonly warn: FrontParts["warn"];
   readonly #owner: Owner | undefined;
   readonly #claim: KeyRuleClaim | undefined;
+  readonly #client: Host["client"];
   readonly #timers: Host["timers"];
   readonly #deadlineMs: number;
   readonly #maxWaiting: number;
@@ -92,6 +92,7 @@ export class Front {
     this.warn = parts.warn;
     this.#owner = parts.owner;
     this.#claim = parts.claim;
+    this.#client = parts.host.client;
     this.#timers = parts.host.timers;
     this.#deadlineMs = deadlineMs ?? DEADLINE_MS;
     this.#maxWaiting = maxWaiting ?? WAITING_MAX;
@@ -178,6 +179,7 @@ export class Front {
     const isRouted =
       sent["cadastre-node"] !== undefined && sent["cadastre-keyspace"] === this.#keyspace;
     if (key.value !== undefined || isRouted || this.#isMisplaced(sent)) return false;
+    if (this.#refuseFalseProxy(request) !== undefined) return false;
     presentRequest(request, undefined);
     this.#totals.keyless++;
     return true;
@@ -262,6 +264,8 @@ export class Front {
   async #serveRouted(call: Call, key: Bytes | undefined): Promise<Result<undefined, Refusal>> {
     const owner = this.#owner;
     const sent = sentHeaders(call.request);
+    const posing = this.#refuseFalseProxy(call.request);
+    if (posing !== undefined) return failed(posing);
     const checked = headersToClaim(sent);
     if (!checked.ok) return checked;
     const claim = checked.value;
@@ -300,6 +304,12 @@ export class Front {
       call.firstHop = firstHop.value;
     }
     return owner.serve(call, claim);
+  }
+
+  #refuseFalseProxy(request: IncomingMessage): Refusal | undefined {
+    if (this.#owner?.service.seesConnection !== true) return undefined;
+    const parts = { client: this.#client, senders: this.#senders };
+    return refuseFalseProxy(parts, request, sentHeaders(request));
   }
 
   async #serveKeyless(call: Call): Promise<void> {

@@ -5,7 +5,6 @@
  */
 
 import { randomBytes } from "node:crypto";
-import type { IncomingMessage } from "node:http";
 import { localRefusal } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import type { Refusal } from "../../common/wire/api.ts";
@@ -34,10 +33,6 @@ export interface PreflightParts {
   readonly host: Host;
   readonly routes: () => Routes | undefined;
   readonly deadlineMs: number;
-}
-
-export function isPreflight({ headers, method }: IncomingMessage): boolean {
-  return method === "OPTIONS" && "access-control-request-method" in headers;
 }
 
 /** Resolves when some instance's response has begun, or with the reason why there is none. */

@@ -8,10 +8,15 @@ import { X509Certificate } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { PROVEN_HOPS_VERSION } from "../../../common/base/cluster-version.ts";
 import { ok, type Result } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
-import type { CallerProofs } from "../../request/caller-proof.ts";
-import type { CheckedClaim } from "../../request/claim.ts";
+import { type Client, knownFleetVersion } from "../../client/client.ts";
+import { localRefusal } from "../../client/errors.ts";
+import { NO_PROOF } from "../../client/routing/attempts/attempt.ts";
+import type { Senders } from "../../http/senders.ts";
+import { type CallerProofs, cannotCheck } from "../../request/caller-proof.ts";
+import { type CheckedClaim, foreignClaim, headersToClaim } from "../../request/claim.ts";
 
 export const FIRST_HOP_HEADER = "cadastre-first-hop";
 /** A larger client certificate is left out, so that the owner has room for the headers. */
@@ -52,6 +57,43 @@ export const UNKNOWN_HOP: FirstHop = {
 };
 
 const DESCRIPTIONS = new WeakMap<Socket, string>();
+
+/** Whether the request looks like one that a proxy has forwarded. That proves nothing. */
+export function seemsForwarded(request: IncomingMessage, sent: IncomingHttpHeaders): boolean {
+  return "cadastre-hops" in sent && (hasClaim(sent) || isPreflight(request));
+}
+
+/**
+ * A stranger could pose as a proxy to hide its address behind {@link UNKNOWN_HOP}. It can be
+ * refused once no proxy of 0.7.0 is left, because those forward reads without a proof.
+ */
+export function refuseFalseProxy(
+  { client, senders }: { readonly client: Client; readonly senders: Senders },
+  request: IncomingMessage,
+  sent: IncomingHttpHeaders,
+): Refusal | undefined {
+  const isDue = "cadastre-hops" in sent && knownFleetVersion(client) >= PROVEN_HOPS_VERSION;
+  if (!isDue || !hasClaim(sent)) return undefined;
+  const claim = headersToClaim(sent);
+  if (!claim.ok) return claim.error;
+  const foreign = foreignClaim(claim.value, client);
+  if (foreign !== undefined) return foreign;
+  const judged = senders.of(request, claim.value, sent);
+  // A middleware must decide at once, and a proxy sends the request again.
+  const sender = judged instanceof Promise ? cannotCheck("the cluster's answer") : judged;
+  if (!sender.ok) return sender.error;
+  if (sender.value.isLibrary || sender.value.isStranger !== true) return undefined;
+  const message = "the request has cadastre-hops and no proof; leave that header out";
+  return localRefusal("DENIED", message, { metadata: { cause: NO_PROOF } });
+}
+
+export function isPreflight({ headers, method }: IncomingMessage): boolean {
+  return method === "OPTIONS" && "access-control-request-method" in headers;
+}
+
+function hasClaim(sent: IncomingHttpHeaders): boolean {
+  return "cadastre-node" in sent && "cadastre-keyspace" in sent;
+}
 
 /** The value of the header. undefined: this process has no secret yet. */
 export function describeFirstHop(

@@ -15,7 +15,7 @@ import type { RequestContext } from "../../request/context.ts";
 import { digestOf, digestOfParts } from "../../request/operation.ts";
 import { RunningHandler } from "../../request/running-handler.ts";
 import type { Call } from "../caller/call.ts";
-import { type FirstHop, UNKNOWN_HOP, viewOf } from "../caller/first-hop.ts";
+import { type FirstHop, seemsForwarded, UNKNOWN_HOP, viewOf } from "../caller/first-hop.ts";
 import { contextHeaders, OUR_HEADER, pairsOf } from "../headers.ts";
 
 const removed = new WeakMap<IncomingMessage, IncomingHttpHeaders>();
@@ -37,7 +37,7 @@ export function presentRequest(
   firstHop?: FirstHop,
 ): void {
   const { headers } = request;
-  const isForwarded = "cadastre-hops" in sentHeaders(request);
+  const isForwarded = seemsForwarded(request, sentHeaders(request));
   // The requests of Fastify's `inject` lack this view.
   const headersDistinct = request.headersDistinct ?? {};
   // A handler of `node.http` behind the middleware must learn that `routes.fetch` wants a stream.

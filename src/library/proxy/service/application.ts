@@ -37,6 +37,7 @@ export function applicationService(
   warn: (error: unknown) => void,
 ): Service {
   return {
+    seesConnection: true,
     canTake: ({ body, next }) => next !== undefined && body?.isTouched !== true,
     // `close` comes a moment after the caller's FIN. In between, Express's parsers take the body
     // for read, and the route would run without it.

@@ -9,6 +9,8 @@ import type { UpstreamRequest, UpstreamOptions } from "../upstream-request.ts";
 export interface Service {
   /** It keeps its keys' state in the node's store, with receipts. */
   readonly hasState?: boolean | undefined;
+  /** It sees the caller's connection, and none for a forwarded request that proves none. */
+  readonly seesConnection?: boolean | undefined;
   /** False: the call must come in again through this node's own address. */
   canTake(call: Call): boolean;
   /** The caller has left, and the service would misread what remains of its request. */

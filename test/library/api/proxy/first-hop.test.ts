@@ -10,9 +10,13 @@ import { fastify } from "fastify";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import type { StorageNode } from "../../../../src/index.ts";
+import { refuseFalseProxy } from "../../../../src/library/proxy/caller/first-hop.ts";
+import { CallerProofs, onBehalfOf } from "../../../../src/library/request/caller-proof.ts";
 import { claimToHeaders } from "../../../../src/library/request/claim.ts";
 import { type CertificateFiles, Pki } from "../../../common/tls/pki.ts";
 import { there } from "../../../kit/there.ts";
+import { clusterWith } from "../../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../../kit/virtual/clients.ts";
 import type { World } from "../../../kit/virtual/world.ts";
 import { APP_OPTIONS, fleet, type Handler, listen, OPTIONS, realWorld, send } from "./fleet.ts";
 
@@ -47,7 +51,18 @@ function from<Port extends { server: http.Server }>(value: string, port: Port): 
   return port;
 }
 
-/** What a proxy of the last release sends to node a. */
+async function proofOfProxy(world: World, operationId = "op") {
+  const proofs = new CallerProofs({
+    client: world.cadastre.client,
+    clock: world.clock,
+    timers: world.clock,
+  });
+  await proofs.whenTried();
+  const claim = { keyspace: "kv", key: Buffer.from("apple"), epoch: 1, operationId };
+  return { "cadastre-proof": there(proofs.make(claim, onBehalfOf(""))) };
+}
+
+/** What a proxy of the last release sends to node a, apart from the proof of a write. */
 async function unprovenHeaders(world: World) {
   const { epoch } = await world.rangeOf();
   const claim = { keyspace: "kv", key: Buffer.from("apple"), operationId: "op", hops: 1 };
@@ -74,9 +89,34 @@ describe("a caller with an address of its own", () => {
       const request = { headers: { "x-forwarded-for": "10.0.0.1, 203.0.113.9" } };
       for (const entry of [a, b])
         expect((await send(from(CALLER, entry), undefined, request)).body).toBe(`${address} http`);
-      const headers = await unprovenHeaders(world);
+      const headers = { ...(await unprovenHeaders(world)), ...(await proofOfProxy(world)) };
       expect((await send(a, undefined, { headers })).body).toBe(`${UNKNOWN} http`);
     });
+  });
+
+  test("a stranger cannot hide its address by posing as a proxy", async () => {
+    const { a, seen, world } = await fleet("middleware", tellAddress);
+    const posing = await unprovenHeaders(world);
+    const elsewhere = { ...posing, "cadastre-keyspace": "other", "cadastre-node": "c" };
+    for (const [path, headers] of [
+      ["/t/apple", posing],
+      ["/keyless", elsewhere],
+    ] as const) {
+      expect((await send(a, path, { headers })).status).toBe(403);
+      const { body } = await send(from(CALLER, a), path, { headers: { "cadastre-hops": "1" } });
+      expect(body).toBe(`${CALLER} undefined`);
+    }
+    expect(seen).toHaveLength(2);
+  });
+
+  test("below fleet version 9, a read that is forwarded without a proof is served", async () => {
+    const cluster = await clusterWith([], { count: 1, versionOf: () => 8 });
+    const client = new VirtualClients(cluster).client("c");
+    await cluster.result(client.keyspaces.listKeyspaces({}));
+    const senders = { of: () => ({ ok: true, value: { certificate: "", isStranger: true } }) };
+    const claim = { keyspace: "kv", key: Buffer.from("k"), epoch: 1, nodeId: "a", hops: 1 };
+    const sent = claimToHeaders({ ...claim, operationId: "op" });
+    expect(refuseFalseProxy({ client, senders } as never, {} as never, sent)).toBeUndefined();
   });
 
   test("callers that share a connection between instances keep their own addresses", async () => {
@@ -123,7 +163,7 @@ describe("a caller with an address of its own", () => {
       proven = String(headers["cadastre-first-hop"]);
     });
     await send(from(CALLER, b), undefined, { headers: { "cadastre-operation": "op" } });
-    const routed = await unprovenHeaders(world);
+    const routed = { ...(await unprovenHeaders(world)), ...(await proofOfProxy(world)) };
     const ask = async (port: typeof a, more: object) =>
       (await send(port, undefined, { headers: { ...more } })).body.split(" ")[0];
     const other = Buffer.from('{"remoteAddress":"10.0.0.1"}').toString("base64url");
@@ -131,7 +171,8 @@ describe("a caller with an address of its own", () => {
     const unchanged = { "cadastre-first-hop": proven };
     expect(await ask(a, { ...routed, ...unchanged })).toBe(CALLER);
     expect(await ask(a, { ...routed, ...changed })).toBe(UNKNOWN);
-    expect(await ask(a, { ...routed, ...unchanged, "cadastre-operation": "new" })).toBe(UNKNOWN);
+    const renamed = { "cadastre-operation": "new", ...(await proofOfProxy(world, "new")) };
+    expect(await ask(a, { ...routed, ...unchanged, ...renamed })).toBe(UNKNOWN);
     expect(await ask(b, unchanged)).toBe("127.0.0.1");
   });
 });
