@@ -84,22 +84,20 @@ const CASES: Record<string, Case> = {
 
   "other credentials afterwards": async (send, _, path) => {
     await send();
-    for (const headers of OTHERS)
-      expect(await send({ headers })).toBe(path.isOutside ? REFUSED : "run 1");
+    for (const headers of OTHERS) expect(await send({ headers }).catch(refused)).toBe(REFUSED);
     const reordered = Object.fromEntries(Object.entries(ALICE).toReversed());
     expect(await send({ headers: { accept: "text/plain", ...reordered } })).toBe(repeated(path));
   },
 
-  "other credentials while the first attempt runs": async (send, shop, { isOutside }) => {
-    const answers = await shop.during(send, () => OTHERS.map((headers) => send({ headers })));
-    expect(answers).toEqual(["run 1", ...OTHERS.map(() => (isOutside ? REFUSED : "run 1"))]);
+  "other credentials while the first attempt runs": async (send, shop) => {
+    const answers = await shop.during(send, () =>
+      OTHERS.map((headers) => send({ headers }).catch(refused)),
+    );
+    expect(answers).toEqual(["run 1", ...OTHERS.map(() => REFUSED)]);
   },
 
-  "credentials after an anonymous caller": async (send, _, { isOutside }) => {
-    expect([await send({ headers: {} }), await send()]).toEqual([
-      "run 1",
-      isOutside ? REFUSED : "run 1",
-    ]);
+  "credentials after an anonymous caller": async (send) => {
+    expect([await send({ headers: {} }), await send().catch(refused)]).toEqual(["run 1", REFUSED]);
   },
 
   "a repeat whose first attempt never arrived": async (send, _, { isRepeatable }) => {

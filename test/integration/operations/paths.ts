@@ -35,8 +35,6 @@ export interface Path {
   keepsResults: boolean;
   /** It records results with its effects, so it may run a repeat that finds none. */
   isRepeatable: boolean;
-  /** The callers are outsiders, and not programs that use the library. */
-  isOutside: boolean;
   start(work: Work): Promise<Send>;
 }
 
@@ -239,7 +237,6 @@ export const PATHS: Path[] = ROWS.flatMap(([name, start, entries, keepsResults])
     name: `${name}, ${entry}`,
     keepsResults,
     isRepeatable: /level|fence|SQL/.test(name),
-    isOutside: entry !== "from the library",
     start: (work: Work) => start(work, entry),
   })),
 );
