@@ -241,12 +241,12 @@ test.each(["TRANSIENT", "OVERLOADED", "INVALID", "DENIED"] as const)(
   },
 );
 
-test("an outcome with a reason of a later release is uncertain", () => {
+test("an outcome with a reason of a later release is final, and its outcome unknown", () => {
   const outcomes = [{ id: 1, response: undefined, error: refusal("DENIED", "no") }];
   const bytes = MUTATION_STREAM.encodeAnswer({ outcomes });
   bytes.write("LATEST", bytes.indexOf("DENIED"));
   expect(MUTATION_STREAM.decodeAnswer(bytes)).toMatchObject({
-    value: { outcomes: [{ error: { reason: "UNCERTAIN" } }] },
+    value: { outcomes: [{ error: { reason: "INTERNAL", metadata: { unknownReason: "LATEST" } } }] },
   });
 });
 
