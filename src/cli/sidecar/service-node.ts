@@ -180,7 +180,8 @@ export class ServiceNode implements Backend {
     if (hooksPath !== undefined) this.#addHooks(node, hooksPath);
     else if (this.#mode !== "keep") StorageNode.add(node, guard.attach);
     const own = { upstream: this.#upstream.address, [OWN_SERVICE]: guard.requests };
-    return node.proxy({ ...routing, ...own, privatePath: hooksPath });
+    // The guard or the hooks see to the service's memory.
+    return node.proxy({ ...routing, ...own, privatePath: hooksPath, memory: "keep" });
   }
 
   facts(): ServiceFacts {

@@ -215,7 +215,7 @@ function refusalToResponse(refusal: Refusal): HttpResponse {
   const response = refusalToHttp(refusal);
   // A handler that threw is an ordinary status 500 to the caller.
   const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
-  const final = hasThrown && { [ANSWERED_HEADER]: "1" };
+  const final = hasThrown && { [ANSWERED_HEADER]: "1", [UNCOMMITTED_HEADER]: "1" };
   return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
 }
 

@@ -4,6 +4,9 @@
  * sending it, so we skip it for options that it would neither change nor reject.
  */
 
+import { compareStrings } from "../../common/base/collections/ordered-map.ts";
+import { digestOf, isComparable } from "../request/operation.ts";
+import type { Content } from "../request/running-handler.ts";
 import { isReadMethod } from "./answer.ts";
 import { FRAMING_HEADERS } from "./response.ts";
 
@@ -12,6 +15,8 @@ const PLAIN_PATH = /^\/[\w.~%/:@,;=&+-]*(?:\?[\w.~%/:@,;=&+-]+)?$/;
 const MAY_HAVE_DOT_SEGMENT = /\/(?:\.|%2e)/i;
 const PLAIN_NAME = /^[a-z][\w-]*$/i;
 const PLAIN_VALUE = /^[!-~](?:[ -~]*[!-~])?$/;
+/** A retry may renew these. */
+const RENEWED = /^(?:authorization|cookie|x-api-key|traceparent|tracestate|baggage)$/;
 
 /** As for the global `fetch`. The body is buffered, because it may be sent more than once. */
 export interface FetchOptions extends Pick<RequestInit, "method" | "headers" | "body"> {
@@ -55,6 +60,17 @@ export function plainRequest(options: FetchOptions): PreparedRequest | undefined
   if (typeof body !== "string") return undefined;
   headers["content-type"] ??= "text/plain;charset=UTF-8";
   return { method, path, headers, body };
+}
+
+/** What tells the retry of a nested write from another write to the same key and route. */
+export function contentOf({ body = "", headers }: PreparedRequest): Content {
+  const lines = Object.entries(headers).flatMap(([name, value]) =>
+    RENEWED.test(name) ? [] : [`${name}:${value}`],
+  );
+  return {
+    body: isComparable(headers["content-type"]) ? digestOf(body) : undefined,
+    headers: digestOf(lines.toSorted(compareStrings).join("\n")),
+  };
 }
 
 function plainHeaders(given: object | null): Record<string, string> | undefined {

@@ -17,7 +17,7 @@ const UNWANTED =
 
 /** Marks a response that is final. Every other response is a routing signal, or foreign. */
 export const ANSWERED_HEADER = "cadastre-answered";
-/** Marks a failure in a keyspace with state, whose operation id stays free. */
+/** Marks a failure whose operation id stays free: a throw, or one in a keyspace with state. */
 export const UNCOMMITTED_HEADER = "cadastre-uncommitted";
 /** Asks the node to send the body of a handler's Response as it comes. */
 export const STREAM_HEADER = "cadastre-stream";

@@ -121,6 +121,7 @@ export const warnOfMiddlewareOptions: OptionCheck = optionCheck<
 
 export const warnOfProxyOptions: OptionCheck = optionCheck<ProxyOptions>("node.proxy", {
   ...SHARDING,
+  memory: true,
   upstream: true,
   onUpstreamError: true,
   onUpstreamResponse: true,

@@ -283,7 +283,7 @@ export class StorageNode extends EventEmitter<NodeEvents & IncomingEvents> {
    * A request listener that shards the HTTP service of another process. `cadastre sidecar` is this
    * with health checks and hooks.
    *
-   * @example node.proxy({ keyspace: "tenants", key: "/tenants/:key", upstream: "127.0.0.1:3001" });
+   * @example node.proxy({ keyspace: "users", key: "/:key", upstream: "[::1]:81", memory: "keep" });
    */
   proxy(options: ProxyOptions): ProxyListener {
     warnOfProxyOptions(options, this.#parts.host.log);

@@ -28,7 +28,13 @@ import {
 } from "../request/claim.ts";
 import { toError } from "../request/errors.ts";
 import type { Arrival, NodeObserver } from "./node-observer.ts";
-import { isSameBody, isSameCaller, otherBody, otherCaller } from "../request/operation.ts";
+import {
+  isDerivedId,
+  isSameBody,
+  isSameCaller,
+  otherBody,
+  otherCaller,
+} from "../request/operation.ts";
 import { RunningHandler } from "../request/running-handler.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
 import { type Delivery, OwnerDelivery, replicaDelivery, takeStream } from "./delivery/delivery.ts";
@@ -180,6 +186,8 @@ export class RequestPath {
       } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, caller);
       const { keysRead, outcome } = operation;
       if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
+      const hasFailed = outcome.ok ? operation.isUncommitted : isFault(outcome.error.error);
+      if (hasFailed && isDerivedId(claim.operationId ?? "")) operations.noteFailedNested(operation);
 
       // 4. Wait for the copies.
       if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
@@ -373,11 +381,13 @@ export class RequestPath {
     options: Omit<HandlerOptions<never>, "forward" | "replay" | "isDenial">,
     claim: CheckedClaim,
   ): Refusal | undefined {
-    const { queue } = this.#parts;
+    const { operations, queue } = this.#parts;
     const { bodyDigest, serial, wantsStream } = options;
     const { callChain = "", operationAgeMs } = claim;
     if (!isSameCaller(known?.caller, request.caller)) return otherCaller();
-    if (!isSameBody(known?.bodyDigest, bodyDigest)) return otherBody();
+    const isNested = isDerivedId(claim.operationId ?? "");
+    const failedBody = isNested ? operations.bodyOfFailedNested(request.name) : undefined;
+    if (!isSameBody(known?.bodyDigest ?? failedBody, bodyDigest)) return otherBody();
     if (operationAgeMs && !known && !this.#mayRepeat(claim, options)) return noReceipt();
     // A repeat of an operation that has ended needs no turn.
     if (known?.outcome !== undefined) return known.isSpent ? spentRefusal() : undefined;
@@ -470,6 +480,11 @@ function foreignAmong(claims: Some<CheckedClaim>, client: Client): Refusal | und
 
 function mayMissAnswer({ isAbandoned, untilMs }: Caller, nowMs: number): boolean {
   return nowMs > untilMs - TRANSIT_MS || isAbandoned?.() === true;
+}
+
+/** A Rejection may give a nested write's id back for any other write. */
+function isFault(thrown: unknown): boolean {
+  return !(thrown instanceof Rejection);
 }
 
 function mayBeOfStore(thrown: unknown): boolean {

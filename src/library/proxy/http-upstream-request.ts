@@ -175,7 +175,11 @@ export class HttpUpstreamRequest extends UpstreamRequest implements ExchangeHand
     if (head === undefined || !this.mayWrite()) return false;
     if (this.isCommitted) return true;
     try {
-      call.reply.head(head, call.mark(answerHeaders(head)), call.next !== undefined);
+      call.reply.head(
+        head,
+        call.mark(answerHeaders(head), head.statusCode),
+        call.next !== undefined,
+      );
     } catch (error) {
       this.#cutUnwritable(error);
       return false;

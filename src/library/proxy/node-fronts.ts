@@ -11,13 +11,7 @@ import { Front } from "./front.ts";
 import { type ClaimingNode, KeyRuleClaim } from "./key-claim.ts";
 import { KeyRuleReporter } from "./key-reporter.ts";
 import { attachAtPort, middleware, proxyListener } from "./listeners.ts";
-import type {
-  Middleware,
-  MiddlewareOptions,
-  ProxyListener,
-  ProxyOptions,
-  ShardingOptions,
-} from "./options.ts";
+import type { Middleware, MiddlewareOptions, ProxyListener, ProxyOptions } from "./options.ts";
 import { applicationService } from "./service/application.ts";
 import { Owner, type OwnerParts } from "./service/owner.ts";
 import type { Service } from "./service/service.ts";
@@ -42,10 +36,7 @@ export class NodeFronts {
 
   middleware(options: MiddlewareOptions): Middleware {
     const { host, life, options: joined, warn } = this.#parts;
-    const { caches } = life.ranges;
-    checkMemory(options.memory, life.participants.canDrop);
-    const front = this.#open(options, applicationService(host.timers, caches, warn));
-    if (options.memory === "lazy") caches.declare(options.keyspace);
+    const front = this.#open(options, applicationService(host.timers, life.ranges.caches, warn));
     const handle = middleware(front, this.#onAttach);
     this.#stopAttaching.push(attachAtPort(handle, joined.address));
     return handle;
@@ -72,7 +63,9 @@ export class NodeFronts {
     host.onHttpListener(options.address, server);
   };
 
-  #open(options: ShardingOptions, service: Service): Front {
+  #open(options: MiddlewareOptions, service: Service): Front {
+    const { participants, ranges } = this.#parts.life;
+    checkMemory(options.memory, participants.canDrop);
     const { host, keyspaces, options: joined, operations, path, warn } = this.#parts;
     const nodeId = joined.id;
     const serves = (name: string): boolean => hasJoined(joined, name);
@@ -94,6 +87,7 @@ export class NodeFronts {
     const claim = this.#claimOf(keyspace);
     const front = new Front({ host, owner, claim, warn }, options);
     claim.add(options.key);
+    if (options.memory === "lazy") ranges.caches.declare(keyspace);
     this.#fronts.push(front);
     this.#reporterOf(keyspace).add(options.key, front);
     return front;
@@ -135,7 +129,7 @@ function checkMemory(memory: unknown, canDrop: boolean): void {
     );
   }
   throw new TypeError(
-    'the middleware must know what the application keeps in memory; give memory: "keep" if it ' +
+    'this node must know what the application keeps in memory; give memory: "keep" if it ' +
       'caches nothing that changes, or memory: "lazy" if it drops its cache in a lost listener',
   );
 }

@@ -45,7 +45,7 @@ export interface MiddlewareOptions extends ShardingOptions {
 }
 
 /** The options of `node.proxy`. */
-export interface ProxyOptions extends ShardingOptions {
+export interface ProxyOptions extends MiddlewareOptions {
   /** The service, as `host:port`. It speaks plain HTTP/1.x. */
   readonly upstream: string;
   /** Callers get status 403 for this path and those under it, however they spell it. */

@@ -45,7 +45,11 @@ export function isChosenId(id: string | undefined): boolean {
 
 /** Whether the id has the form of those that the library generates or derives. */
 export function isLibraryId(id: string): boolean {
-  return GENERATED_ID.test(id) || id.startsWith(DERIVED);
+  return GENERATED_ID.test(id) || isDerivedId(id);
+}
+
+export function isDerivedId(id: string): boolean {
+  return id.startsWith(DERIVED);
 }
 
 /** A multipart body has a random boundary, so two of the same content differ. */

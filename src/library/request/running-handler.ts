@@ -14,11 +14,23 @@ import { derivedId } from "./operation.ts";
 /** The name by which call-chain.ts finds a handler in a stack trace. */
 export const HANDLER_FRAME = "cadastreHandler";
 
+/** What a write sends, as digests. undefined: the body cannot be compared. */
+export interface Content {
+  readonly body: string | undefined;
+  readonly headers: string;
+}
+
+/** A write that its owner has answered with a failure, which has left the id free. */
+interface FailedWrite extends Content {
+  readonly ordinal: number;
+}
+
 /** A handler's writes to one target. */
 export interface Series {
   next: number;
   /** The numbers that failed writes have given back. */
   readonly withdrawn: number[];
+  failed?: FailedWrite[];
   /** In a repeat: resolves when the latest write has ended. */
   latest?: Promise<unknown>;
   /** The error of a write whose number had another body in an earlier run. */
@@ -44,11 +56,13 @@ export interface NestedWrite {
   /** The age of the handler's own operation. undefined: that is no repeat. */
   readonly operationAgeMs: number | undefined;
   readonly series: Series;
+  /** It has taken the id of a failed write, and may be either its retry or another write. */
+  readonly isAmbiguous: boolean;
   /** Call it if the write has certainly not run. The handler's next try then gets the same id. */
   withdraw(): void;
   /**
-   * Call it if the write has failed and left its id free. If the next try got another id, a later
-   * run of the handler could succeed under both.
+   * Call it if the write has failed and left its id free. If its retry got another id, a later run
+   * of the handler could succeed under both.
    */
   reuseId(): void;
 }
@@ -149,7 +163,7 @@ export class RunningHandler {
   }
 
   /** `target` names the write's keys and route. Writes to other targets do not change its id. */
-  startWrite(target: string): NestedWrite | undefined {
+  startWrite(target: string, contentOf?: () => Content): NestedWrite | undefined {
     const { contexts } = this;
     if (contexts === undefined) return undefined;
     const step = STEP.getStore()?.handler === this ? STEP.getStore() : undefined;
@@ -157,7 +171,8 @@ export class RunningHandler {
     const byTarget = step?.ordinals ?? this.#ordinals;
     const ordinals = byTarget.get(target) ?? { next: 0, withdrawn: [] };
     byTarget.set(target, ordinals);
-    const ordinal = ordinals.withdrawn.pop() ?? ordinals.next++;
+    const retried = contentOf && takeRetried(ordinals, contentOf);
+    const ordinal = retried?.ordinal ?? ordinals.withdrawn.pop() ?? ordinals.next++;
     const { bodyDigest, epochFloor, keyspace, operationAgeMs, operationId, route } = contexts[0];
     const keys = contexts.map(({ key }) => key);
     const parent = [keyspace, epochFloor, keys, route, operationId, bodyDigest];
@@ -166,13 +181,29 @@ export class RunningHandler {
       operationId: derivedId(JSON.stringify([parent, step?.name, target, ordinal])),
       operationAgeMs,
       series: ordinals,
+      isAmbiguous: retried?.isAmbiguous === true,
       withdraw: () => {
         this.writeCount--;
         ordinals.withdrawn.push(ordinal);
       },
-      reuseId: () => void ordinals.withdrawn.push(ordinal),
+      reuseId: () => {
+        if (contentOf !== undefined) (ordinals.failed ??= []).push({ ordinal, ...contentOf() });
+      },
     };
   }
+}
+
+/** A write with another body is no retry. The failed one keeps its number for the next run. */
+function takeRetried(
+  { failed = [] }: Series,
+  contentOf: () => Content,
+): { readonly ordinal: number; readonly isAmbiguous: boolean } | undefined {
+  if (failed.length === 0) return undefined;
+  const { body, headers } = contentOf();
+  const same = failed.findIndex((one) => one.body === body && one.headers === headers);
+  const at = same === -1 ? failed.findIndex((one) => one.body === body) : same;
+  const [retried] = at === -1 ? [] : failed.splice(at, 1);
+  return retried && { ordinal: retried.ordinal, isAmbiguous: same === -1 || body === undefined };
 }
 
 async function runInFrame<T>(running: RunningHandler, handler: () => T | Promise<T>): Promise<T> {

@@ -9,13 +9,17 @@ import type { Clock } from "../client/ports.ts";
 import { ageOf, mayHaveRun, noteUncertain } from "../client/routing/attempts/age.ts";
 import { RouteError } from "../client/routing/route-error.ts";
 import type { OperationId } from "../client/routing/types.ts";
-import { isWithdrawable, type RunningHandler } from "../request/running-handler.ts";
+import { type Content, isWithdrawable, type RunningHandler } from "../request/running-handler.ts";
 import { UnknownOutcomes } from "./unknown-outcomes.ts";
+
+const MISMATCHES: ReadonlySet<unknown> = new Set(["body", "credentials"]);
 
 export interface CallTarget {
   readonly key: Bytes;
   /** The method and path. Empty for gRPC and the caller's own transport, where we cannot see it. */
   readonly route: string;
+  /** Only an HTTP request has it. */
+  readonly contentOf?: (() => Content) | undefined;
 }
 
 export interface Naming {
@@ -25,6 +29,8 @@ export interface Naming {
   readonly run: <T>(start: () => Promise<T>) => Promise<T>;
   /** Set for a nested write. Call it if the owner has answered that the id is still free. */
   readonly reuseId?: () => void;
+  /** See `NestedWrite.isAmbiguous`. */
+  readonly isAmbiguous?: boolean;
 }
 
 export class OperationIds {
@@ -43,12 +49,12 @@ export class OperationIds {
   name(
     given: string | OperationId | undefined,
     ageMs: number,
-    { key, route }: CallTarget,
+    { contentOf, key, route }: CallTarget,
     parent: RunningHandler | undefined,
   ): Naming | undefined {
     if (given === undefined && parent === undefined) return undefined;
     const target = `${this.#keyspace}/${keyToHeader(key)} ${route}`;
-    if (given === undefined) return this.#nested(target, parent);
+    if (given === undefined) return this.#nested(target, parent, contentOf);
     if (typeof given !== "string") {
       return { operationId: this.#aged(given, ageMs), isFirstTry: false, run: (start) => start() };
     }
@@ -62,10 +68,14 @@ export class OperationIds {
     return { operationId, isFirstTry: false, run: (start) => start().catch(onFailure) };
   }
 
-  #nested(target: string, parent: RunningHandler | undefined): Naming | undefined {
-    const write = parent?.startWrite(target);
+  #nested(
+    target: string,
+    parent: RunningHandler | undefined,
+    contentOf: CallTarget["contentOf"],
+  ): Naming | undefined {
+    const write = parent?.startWrite(target, contentOf);
     if (write === undefined) return undefined;
-    const { operationAgeMs = 0, series } = write;
+    const { isAmbiguous, operationAgeMs = 0, series } = write;
     const operationId = this.#aged({ clientId: write.operationId, sequence: 0 }, operationAgeMs);
     const onFailure = (error: unknown): never => {
       // In a repeat the outcome is always unknown, so the call's own attempts decide.
@@ -74,7 +84,7 @@ export class OperationIds {
         isWithdrawable(error.reason) &&
         (error.outcome === "notApplied" || !error.attempts.some(mayHaveRun));
       if (isUnapplied) write.withdraw();
-      if (error instanceof RouteError && error.refusal.metadata["cause"] === "body")
+      if (error instanceof RouteError && MISMATCHES.has(error.refusal.metadata["cause"]))
         series.mismatch = error;
       throw error;
     };
@@ -92,7 +102,8 @@ export class OperationIds {
       series.latest = promise;
       return await send(start, earlier).finally(resolve);
     };
-    return { operationId, isFirstTry: operationAgeMs === 0, run, reuseId: () => write.reuseId() };
+    const reuseId = (): void => write.reuseId();
+    return { operationId, isFirstTry: operationAgeMs === 0, run, reuseId, isAmbiguous };
   }
 
   /** Our own repeats must go on counting from the stated age. */

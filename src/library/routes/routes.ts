@@ -26,13 +26,14 @@ import type {
 import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "../request/claim.ts";
-import { idOriginOf } from "../request/id-origin.ts";
+import { ambiguousOrigin, idOriginOf } from "../request/id-origin.ts";
 import { checkLimits } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
 import { hasTls, withoutScheme } from "../request/address.ts";
 import { isReadMethod } from "../http/answer.ts";
 import { sendRequest, type Transport } from "../http/fetch.ts";
 import {
+  contentOf,
   type FetchOptions,
   plainRequest,
   type PreparedRequest,
@@ -60,7 +61,7 @@ import { countRoutes } from "../observe/open-count.ts";
 import { RouteObserver } from "./route-observer.ts";
 import { UNCOMMITTED_HEADER } from "../http/response.ts";
 import { hasTag } from "../request/results.ts";
-import { type Naming, OperationIds } from "./operation-ids.ts";
+import { type CallTarget, type Naming, OperationIds } from "./operation-ids.ts";
 import { processName } from "../host/process-name.ts";
 import {
   type RoutedFetchOptions,
@@ -98,6 +99,13 @@ export interface GrpcTarget {
   readonly isTls?: true;
   readonly metadata: Metadata;
   readonly deadline: number;
+}
+
+interface CallFacts extends Partial<Omit<CallTarget, "key">> {
+  readonly headerAgeMs?: number;
+  readonly isCallersSend?: boolean;
+  readonly isPosition?: boolean;
+  readonly isRead?: boolean;
 }
 
 type SendTo<Value> = (to: Target, control?: AttemptControl) => Promise<Result<Value, Signal>>;
@@ -300,6 +308,7 @@ export class Routes {
       headerAgeMs: ageIn(headers),
       isRead,
       route: `${request.method} ${request.path}`,
+      contentOf: () => contentOf(request),
     };
     const send: SendTo<Value> = (to, control) =>
       sendRequest(transportOf(to, request), to, request, control);
@@ -316,8 +325,9 @@ export class Routes {
     given: Key,
     send: SendTo<Value>,
     options: SendOptions,
-    { headerAgeMs = 0, isCallersSend = false, isPosition = false, isRead = false, route = "" } = {},
+    facts: CallFacts = {},
   ): Promise<Routed<Value>> {
+    const { headerAgeMs = 0, isCallersSend, isPosition = false, isRead, route = "" } = facts;
     const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax } = options;
     const { maxStalenessMs = 0, ownerTakesTurn = !isCallersSend } = options;
     const { operationAgeMs: ageMs = headerAgeMs } = options;
@@ -343,8 +353,13 @@ export class Routes {
     };
     const parent = RunningHandler.current();
     const writer = !isRead && maxStalenessMs === 0 ? parent : undefined;
-    const naming = this.#ids.name(options.operationId, ageMs, { key, route }, writer);
-    const idOrigin = naming && originOf(options.operationId, naming.operationId, writer);
+    const naming = this.#ids.name(
+      options.operationId,
+      ageMs,
+      { key, route, contentOf: facts.contentOf },
+      writer,
+    );
+    const idOrigin = naming && originOf(options.operationId, naming, writer);
     const signal = options.signal ?? undefined;
     const limits = {
       attemptMs,
@@ -390,12 +405,13 @@ function isUncommitted({ headers }: Response | RoutedResponse): boolean {
 
 function originOf(
   given: SendOptions["operationId"],
-  id: OperationId,
+  { isAmbiguous, operationId }: Naming,
   parent: RunningHandler | undefined,
 ): string | undefined {
   if (typeof given === "object") return ID_ORIGINS.get(given);
-  const origin = idOriginOf(given, parent);
-  if (origin !== undefined) ID_ORIGINS.set(id, origin);
+  const plain = idOriginOf(given, parent);
+  const origin = plain && isAmbiguous === true ? ambiguousOrigin(plain) : plain;
+  if (origin !== undefined) ID_ORIGINS.set(operationId, origin);
   return origin;
 }
 

@@ -53,10 +53,10 @@ async function setUp(mode: MemoryMode = "restart") {
   const served = await listen(
     http.createServer((request, response) => void request.pipe(response)),
   );
-  other.server.on("request", b.proxy({ ...OPTIONS, upstream: served.address }));
+  other.server.on("request", b.proxy({ memory: "keep", ...OPTIONS, upstream: served.address }));
   StorageNode.add(a, guard.attach);
   const own = { upstream: service.address, [OWN_SERVICE]: guard.requests };
-  const proxy = a.proxy({ ...OPTIONS, ...own, deadlineMs: 3_600_000 });
+  const proxy = a.proxy({ memory: "keep", ...OPTIONS, ...own, deadlineMs: 3_600_000 });
   port.server.on("request", proxy);
   await world.grant(a);
   const give = async (key: string, node: StorageNode): Promise<void> => {

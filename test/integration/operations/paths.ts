@@ -182,7 +182,7 @@ async function behindSidecar(
 ) {
   const { node, serve } = await startNode();
   const { address: upstream } = await listen(http.createServer(application(answer)));
-  return serve(node.proxy({ ...OPTIONS, upstream, repeatable }), entry);
+  return serve(node.proxy({ memory: "keep", ...OPTIONS, upstream, repeatable }), entry);
 }
 
 const fenceBehindMiddleware: Start = async (work, entry) => {

@@ -54,7 +54,7 @@ test("the middleware's context and the proxy's headers name the same operation a
   });
   await serve(app, withLibrary);
   await serve(service, withSql);
-  await serve(proxy, node.proxy({ ...options, upstream: `127.0.0.1:${service}` }));
+  await serve(proxy, node.proxy({ memory: "keep", ...options, upstream: `127.0.0.1:${service}` }));
   const send = async (
     port: number,
     id: string,

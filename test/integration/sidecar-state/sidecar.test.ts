@@ -186,7 +186,8 @@ test("status 503 leaves the id free, and status 500 does not, as it may have had
   const routes = await cadastre.routes(keyspace);
   const post = () => routes.fetch("ada", { method: "POST", path: "/k/ada", operationId: "three" });
   service.handle = failing(503);
-  expect((await post()).status).toBe(503);
+  const failure = await post();
+  expect([failure.status, failure.headers.get("cadastre-uncommitted")]).toEqual([503, "1"]);
   service.handle = count;
   expect([await (await post()).text(), await (await post()).text()]).toEqual(["2", "2"]);
 });

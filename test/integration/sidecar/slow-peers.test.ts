@@ -24,7 +24,7 @@ async function connection(keepAliveMs = 60_000) {
   );
   const address = await freeAddress();
   const limits = { maxConnections: 9, headerTimeoutMs: 60_000, keepAliveMs, drainMs: 20 };
-  const proxy = a.node.proxy({ ...OPTIONS, upstream: a.service.address });
+  const proxy = a.node.proxy({ memory: "keep", ...OPTIONS, upstream: a.service.address });
   const listener = new Listener(proxy, { ...limits, listen: address }, undefined);
   await listener.open(() => {});
   onTestFinished(async () => void (await listener.drain()));

@@ -49,7 +49,7 @@ const CALLS: Record<string, (parts: Parts) => unknown> = {
   grpc: ({ node }) => node.grpc(() => ({}), ODD),
   middleware: ({ node }) => node.middleware({ ...SHARDING, memory: "keep" }),
   fastifyPlugin: ({ node }) => node.fastifyPlugin({ ...SHARDING, memory: "keep" }),
-  proxy: ({ node }) => node.proxy({ ...SHARDING, upstream: "127.0.0.1:1" }),
+  proxy: ({ node }) => node.proxy({ memory: "keep", ...SHARDING, upstream: "127.0.0.1:1" }),
   run: ({ node, routes }) => routes.withOwner("k", (to) => node.run(to.claim, () => 1, ODD)),
   runAll: ({ node, routes }) =>
     routes.withOwner("k", (to) => node.runAll([to.claim], () => 1, ODD)),

@@ -1,6 +1,6 @@
 // A request that fails commits nothing, and leaves its operation id free for a retry.
 import { Metadata } from "@grpc/grpc-js";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { StateContext } from "../../../src/index.ts";
 import { claimToHeaders } from "../../../src/library/request/claim.ts";
 import { increment, StateWorld } from "./world.ts";
@@ -67,6 +67,60 @@ test.each(["fetch", "request"] as const)(
     expect(await world.rows("other")).toEqual({ count: "1" });
   },
 );
+
+/** The inner handler fails once, and then counts. The outer one fails after its first run. */
+async function nested(fail: () => object, ...sends: ((run: number) => object)[]) {
+  const world = await StateWorld.start("memory");
+  world.node("a").on("warning", () => {});
+  const bodies: string[] = [];
+  let hasFailed = false;
+  const inner = world.pathOf(async (context) => {
+    if (!hasFailed) return ((hasFailed = true), fail());
+    bodies.push(String(Reflect.get(context, "body")));
+    return await increment(context);
+  });
+  let runs = 0;
+  const [first, second = first] = sends;
+  const path = world.pathOf(async () => {
+    runs++;
+    const send = (more?: object) =>
+      world.routes.request("other", { method: "POST", path: inner, ...more });
+    const { status } = await send(first?.(runs));
+    if (status >= 500 || sends.length > 1) await send(second?.(runs + 10));
+    return { status: runs === 1 ? 503 : 200 };
+  });
+  await post(world, path);
+  return { status: (await post(world, path)).slice(0, 3), bodies };
+}
+
+const FAILURES = {
+  "answers 503": () => ({ status: 503 }),
+  throws: () => {
+    throw new Error("no");
+  },
+};
+
+describe.each(Object.entries(FAILURES))("after a nested write whose handler %s", (_, fail) => {
+  test("its retry takes effect once in two runs, also with a renewed token", async () => {
+    const retry = (run: number) => ({ body: "A", headers: { authorization: `${run}` } });
+    expect(await nested(fail, retry)).toEqual({ status: "200", bodies: ["A"] });
+  });
+
+  test("another write leaves it its id, so the next run completes both", async () => {
+    const both = [() => ({ body: "A" }), () => ({ body: "B" })];
+    expect(await nested(fail, ...both)).toEqual({ status: "200", bodies: ["B", "A"] });
+  });
+
+  test("a retry with a new timestamp makes the next run fail, and not write again", async () => {
+    const stamped = (run: number) => ({ body: `at ${run}` });
+    expect(await nested(fail, stamped)).toEqual({ status: "500", bodies: ["at 11"] });
+  });
+
+  test("a write with only other headers is not taken for it by the next run", async () => {
+    const both = ["a", "b"].map((to) => () => ({ body: "A", headers: { "x-to": to } }));
+    expect(await nested(fail, ...both)).toEqual({ status: "500", bodies: ["A"] });
+  });
+});
 
 test("node.run and node.grpc run again after a throw", async () => {
   const world = await StateWorld.start("memory");

@@ -10,7 +10,7 @@ import type { Signal } from "../../client/signals.ts";
 import { reasonRow } from "../../../common/wire/errors.ts";
 import { isReadMethod } from "../../http/answer.ts";
 import { certificateOf } from "../../http/caller.ts";
-import { ANSWERED_HEADER } from "../../http/response.ts";
+import { ANSWERED_HEADER, UNCOMMITTED_HEADER } from "../../http/response.ts";
 import { isIdempotentMethod } from "../../node/repeats.ts";
 import { hasBody, OWNER_HEADER } from "../headers.ts";
 import type { FirstHop } from "./first-hop.ts";
@@ -70,6 +70,8 @@ export class Call {
   caller: string | undefined;
   /** Where the caller has connected, if the proxy that has forwarded the request proves it. */
   firstHop: FirstHop | undefined;
+  /** Set by an owner with state: whether a response with this status leaves the id free. */
+  leavesIdFree: ((status: number) => boolean) | undefined;
   /** Another request with the same operation id is running or may have run. */
   hasMetEarlier = false;
   /** The node that the present upstream request goes to, if the request has a key. */
@@ -158,7 +160,8 @@ export class Call {
   }
 
   /** Adds our headers to those of a service's response. */
-  mark(headers: string[]): string[] {
+  mark(headers: string[], status?: number): string[] {
+    if (status !== undefined && this.leavesIdFree?.(status)) headers.push(UNCOMMITTED_HEADER, "1");
     if (this.ownerId !== undefined) headers.push(OWNER_HEADER, this.ownerId);
     if (this.from !== "outside") headers.push(ANSWERED_HEADER, "1");
     return headers;

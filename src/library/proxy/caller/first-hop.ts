@@ -83,7 +83,9 @@ export function refuseFalseProxy(
   const sender = judged instanceof Promise ? cannotCheck("the cluster's answer") : judged;
   if (!sender.ok) return sender.error;
   if (sender.value.isLibrary || sender.value.isStranger !== true) return undefined;
-  const message = "the request has cadastre-hops and no proof; leave that header out";
+  const message =
+    "the request has cadastre-hops and no proof; upgrade the proxy that forwards it, " +
+    "or leave that header out";
   return localRefusal("DENIED", message, { metadata: { cause: NO_PROOF } });
 }
 

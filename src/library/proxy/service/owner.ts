@@ -65,6 +65,8 @@ export class Owner {
     const begun = this.#begin(call, claim);
     if (!begun.ok) return Promise.resolve(begun);
     const operation = begun.value;
+    if (hasState)
+      call.leavesIdFree = (status) => PUT_OFF.has(status) || (status >= 500 && mayRepeat);
     const isAbandoned = (): boolean => call.isClosed || waiter?.isAbandoned === true;
     const readOnly = isReadMethod(method);
     const arrival = { headers: request.headers, claim: { keyspace, key } };
@@ -143,8 +145,7 @@ export class Owner {
     operation.isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
     const isPutOff = isAnswered && PUT_OFF.has(reply.response.statusCode);
     operation.isFinal = !isIdempotent && !this.#parts.repeatable && !isPutOff;
-    const hasFailed = isPutOff || (isAnswered && reply.response.statusCode >= 500);
-    operation.isUncommitted = this.service.hasState === true && hasFailed && !operation.isFinal;
+    operation.isUncommitted = isAnswered && call.leavesIdFree?.(reply.response.statusCode) === true;
     this.#parts.operations.endProxied(operation, isWrite && isKept);
   }
 }

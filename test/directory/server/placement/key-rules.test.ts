@@ -25,7 +25,12 @@ async function fleet(options: VirtualClusterOptions = {}) {
     connect().join({ id, address: `${id}:1`, keyspaces: ["kv"], ...more });
   const sidecar = async (id: string, key: Key, more: Partial<JoinOptions> = {}) => {
     const node = await join(id, { key, wait: true, ...more });
-    node.proxy({ keyspace: more.keyspaces?.[0] ?? "kv", key, upstream: "service:1" });
+    node.proxy({
+      memory: "keep",
+      keyspace: more.keyspaces?.[0] ?? "kv",
+      key,
+      upstream: "service:1",
+    });
     return node;
   };
   /** The causes of the problem, which every server must give alike. */

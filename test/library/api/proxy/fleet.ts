@@ -86,7 +86,7 @@ export async function fleet(
     const sharding = { ...OPTIONS, ...options };
     const front: Middleware =
       face === "proxy"
-        ? node.proxy({ upstream: service.address, ...sharding })
+        ? node.proxy({ memory: "keep", upstream: service.address, ...sharding })
         : node[face]({ ...sharding, memory: "keep" });
     front.attach(port.server);
     port.server.on("request", (request, response) =>

@@ -238,7 +238,7 @@ test.each([
   );
   const port = await listen();
   const node = await world.join("a", { address: port.address, maxInFlight });
-  port.server.on("request", node.proxy({ ...OPTIONS, upstream: service.address }));
+  port.server.on("request", node.proxy({ memory: "keep", ...OPTIONS, upstream: service.address }));
   await world.grant(node);
   const sent = [];
   while (sent.length < count) {

@@ -54,10 +54,11 @@ test.each([
   ["none", /give memory: "keep" .* or memory: "lazy"/],
   ["lazy", /no lost listener; first add one/],
   ["preloaded", /load each range in an acquired listener/],
-])("a middleware and a plugin refuse memory %s", async (memory, remedy) => {
+])("a middleware, a plugin and a proxy refuse memory %s", async (memory, remedy) => {
   const node = await (await realWorld()).join("a");
   const options = { ...OPTIONS, memory } as MiddlewareOptions;
   expect(() => node.middleware(options)).toThrow(remedy);
+  expect(() => node.proxy({ ...options, upstream: "127.0.0.1:1" })).toThrow(remedy);
   expect(() => node.fastifyPlugin(options)).toThrow(remedy);
 });
 

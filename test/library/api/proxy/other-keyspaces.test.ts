@@ -15,7 +15,7 @@ test.each(CASES)("a $face that reads $key keeps it from its service", async ({ f
   const options = { keyspace: "hello", key };
   const front: Middleware =
     face === "proxy"
-      ? node.proxy({ ...options, upstream: service.address })
+      ? node.proxy({ memory: "keep", ...options, upstream: service.address })
       : node.middleware({ ...options, memory: "keep" });
   service.server.on("request", (_request, response) => response.end("other"));
   port.server.on("request", (request, response) =>

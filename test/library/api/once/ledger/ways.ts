@@ -191,7 +191,7 @@ function sidecar(ledger: Ledger): Way {
       const node = await join(cadastre, id);
       NodeClass.add(node, guard.attach);
       const own = { upstream: service.address, [OWN_SERVICE]: guard.requests };
-      const proxy = node.proxy({ ...SHARDING, ...own });
+      const proxy = node.proxy({ memory: "keep", ...SHARDING, ...own });
       const { memberOf, server } = serverOf(ledger, id, proxy);
       proxy.attach(server);
       return memberOf(node);
