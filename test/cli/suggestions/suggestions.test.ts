@@ -20,6 +20,7 @@ const SCENARIOS = [
 const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   "backup save": "integration/backup/verbs",
   "backup verify": "integration/backup/verbs",
+  "cluster raise-fleet-version": "directory/server/fleet-version",
   "cluster rebuild": "integration/backup/rebuild",
   "cluster rebuild --generation": "integration/backup/rebuild",
   "cluster recover": "integration/backup/drill",

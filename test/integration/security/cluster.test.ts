@@ -160,7 +160,7 @@ test("an identity that is limited to a keyspace sees and changes no other, also 
     const reads = ({ keyspace, rangeId, span }: Descriptor) =>
       Promise.all(
         [
-          directory.lookup({ keyspace, key: new Uint8Array(8) }),
+          directory.lookup({ keyspace, key: new Uint8Array(8), isPosition: true }),
           directory.listRanges({ keyspace, span }),
           directory.getRange({ rangeId }),
         ].map(verdict),
