@@ -16,7 +16,7 @@ import type { Clock } from "../client/ports.ts";
 import { STILL_RUNNING } from "../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { RequestContext, Some } from "../request/context.ts";
-import { digestOf, hasSameCredentials, isSameCaller, otherCaller } from "../request/operation.ts";
+import { hasSameCredentials, isSameCaller, otherCaller } from "../request/operation.ts";
 import type { KeysRead } from "../replication/mover.ts";
 import type { RunningHandler } from "../request/running-handler.ts";
 import { keysReadBy } from "./moving/store-reads.ts";
@@ -34,7 +34,6 @@ const READ_KEPT_MS = 5_000;
 const SPENT_MS = 10_000;
 const CALLER_KEPT_MS = 300_000;
 const PROXIED_WRITES_KEPT = 100_000;
-const FAILED_NESTED_KEPT = 10_000;
 const STILL_RUNNING_RETRY_MS = 20;
 /** An abandoned write holds back its repeats only this long, because it may never be answered. */
 export const UNATTENDED_MS = 60_000;
@@ -133,9 +132,6 @@ export interface ReplicaOperation extends Pick<Attempt, "name"> {
   readonly isValid: () => boolean;
 }
 
-/** A nested write that has left its id free, though only for the same body. */
-type FailedNested = Pick<HandlerOperation, "name" | "bodyDigest">;
-
 type Work = (operation: HandlerOperation) => Promise<unknown>;
 
 type Operation = HandlerOperation | ProxiedOperation | ReplicaOperation;
@@ -153,8 +149,6 @@ export class Operations {
   readonly #results: History<HandlerOperation>;
   /** It has a bound of its own, so that a proxy's writes do not push results out. */
   readonly #proxiedWrites = new History<ProxiedOperation>(PROXIED_WRITES_KEPT, Infinity);
-  /** A handler that builds another body in its next run may have retried with a third one. */
-  readonly #failedNested = new History<FailedNested>(FAILED_NESTED_KEPT, Infinity);
 
   constructor(
     { maxOperations = 100_000, maxBytes = 64 * 1024 * 1024 }: DeduplicationLimits,
@@ -204,15 +198,6 @@ export class Operations {
     // owner may have served the key since. Its result proves nothing, so it has to run again.
     this.#results.delete(name);
     return undefined;
-  }
-
-  noteFailedNested({ bodyDigest, name }: FailedNested): void {
-    this.#failedNested.set({ name: digestOf(name), bodyDigest }, 0);
-  }
-
-  bodyOfFailedNested(name: string): string | undefined {
-    const isEmpty = this.#failedNested.isEmpty;
-    return isEmpty ? undefined : this.#failedNested.get(digestOf(name))?.bodyDigest;
   }
 
   /** An operation that throws is forgotten, so a repeat runs it again, unless it is spent. */
@@ -309,7 +294,7 @@ export function spentRefusal(): Refusal {
 }
 
 /** Operations that have ended. They are bounded by count and by size, and the oldest go first. */
-class History<Ended extends Pick<Attempt, "name">> {
+class History<Ended extends Operation> {
   readonly #countMax: number;
   readonly #bytesMax: number;
   readonly #entries = new Map<string, { readonly operation: Ended; readonly bytes: number }>();
@@ -321,10 +306,6 @@ class History<Ended extends Pick<Attempt, "name">> {
   constructor(countMax: number, bytesMax: number) {
     this.#countMax = countMax;
     this.#bytesMax = bytesMax;
-  }
-
-  get isEmpty(): boolean {
-    return this.#entries.size === 0;
   }
 
   get(name: string): Ended | undefined {

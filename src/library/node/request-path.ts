@@ -29,9 +29,9 @@ import {
 import { toError } from "../request/errors.ts";
 import type { Arrival, NodeObserver } from "./node-observer.ts";
 import {
-  isDerivedId,
   isSameBody,
   isSameCaller,
+  mayFreeId,
   otherBody,
   otherCaller,
 } from "../request/operation.ts";
@@ -186,8 +186,6 @@ export class RequestPath {
       } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, caller);
       const { keysRead, outcome } = operation;
       if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
-      const hasFailed = outcome.ok ? operation.isUncommitted : isFault(outcome.error.error);
-      if (hasFailed && isDerivedId(claim.operationId ?? "")) operations.noteFailedNested(operation);
 
       // 4. Wait for the copies.
       if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
@@ -308,8 +306,9 @@ export class RequestPath {
     request: RunningRequest,
     handler: Handler<T>,
     options: HandlerOptions<T>,
-    { callChain = "", operationId }: CheckedClaim,
+    claim: CheckedClaim,
   ): HandlerOperation {
+    const { callChain = "", operationId } = claim;
     const { host, operations } = this.#parts;
     const { bodyDigest, parent, readOnly } = options;
     const { contexts } = request;
@@ -322,7 +321,8 @@ export class RequestPath {
       started.bodyDigest = bodyDigest;
       if (bodyDigest !== undefined) Object.assign(contexts[0], { bodyDigest });
       const handle = (all: Some<StateContext>, open?: OpenState): T | Promise<T> => {
-        if (open !== undefined) open.onFailed = () => void (started.isUncommitted = true);
+        if (open !== undefined)
+          open.onFailed = () => void (started.isUncommitted = mayFreeId(claim));
         return handler(all, delivery, open);
       };
       const run = (): T | Promise<T> => this.#withState(contexts, request, handle, options);
@@ -381,13 +381,11 @@ export class RequestPath {
     options: Omit<HandlerOptions<never>, "forward" | "replay" | "isDenial">,
     claim: CheckedClaim,
   ): Refusal | undefined {
-    const { operations, queue } = this.#parts;
+    const { queue } = this.#parts;
     const { bodyDigest, serial, wantsStream } = options;
     const { callChain = "", operationAgeMs } = claim;
     if (!isSameCaller(known?.caller, request.caller)) return otherCaller();
-    const isNested = isDerivedId(claim.operationId ?? "");
-    const failedBody = isNested ? operations.bodyOfFailedNested(request.name) : undefined;
-    if (!isSameBody(known?.bodyDigest ?? failedBody, bodyDigest)) return otherBody();
+    if (!isSameBody(known?.bodyDigest, bodyDigest)) return otherBody();
     if (operationAgeMs && !known && !this.#mayRepeat(claim, options)) return noReceipt();
     // A repeat of an operation that has ended needs no turn.
     if (known?.outcome !== undefined) return known.isSpent ? spentRefusal() : undefined;
@@ -480,11 +478,6 @@ function foreignAmong(claims: Some<CheckedClaim>, client: Client): Refusal | und
 
 function mayMissAnswer({ isAbandoned, untilMs }: Caller, nowMs: number): boolean {
   return nowMs > untilMs - TRANSIT_MS || isAbandoned?.() === true;
-}
-
-/** A Rejection may give a nested write's id back for any other write. */
-function isFault(thrown: unknown): boolean {
-  return !(thrown instanceof Rejection);
 }
 
 function mayBeOfStore(thrown: unknown): boolean {

@@ -128,10 +128,11 @@ export function responseHeaders(response: ResponseHead): string[] {
 
 /**
  * A service may relay the error of another proxy that it has called. Its own request has run by
- * then, so a caller that trusted this header would apply the request twice.
+ * then, so a caller that trusted such a header would apply the request twice, or reuse its id.
  */
 export function isNotApplied([name, value]: readonly [string, unknown]): boolean {
-  return String(value) === "not-applied" && name.toLowerCase() === OUTCOME_HEADER;
+  if (String(value) === "not-applied") return name.toLowerCase() === OUTCOME_HEADER;
+  return name.toLowerCase() === UNCOMMITTED_HEADER;
 }
 
 export function answerHeaders(response: ResponseHead): string[] {

@@ -45,11 +45,18 @@ export function isChosenId(id: string | undefined): boolean {
 
 /** Whether the id has the form of those that the library generates or derives. */
 export function isLibraryId(id: string): boolean {
-  return GENERATED_ID.test(id) || isDerivedId(id);
+  return GENERATED_ID.test(id) || id.startsWith(DERIVED);
 }
 
-export function isDerivedId(id: string): boolean {
-  return id.startsWith(DERIVED);
+/** Whether a failure may leave the id free. A handler of 0.7.0 retries a write under another id. */
+export function mayFreeId({
+  idOrigin,
+  operationId,
+}: {
+  readonly idOrigin?: string | undefined;
+  readonly operationId?: string | undefined;
+}): boolean {
+  return idOrigin !== undefined || operationId?.startsWith(DERIVED) !== true;
 }
 
 /** A multipart body has a random boundary, so two of the same content differ. */

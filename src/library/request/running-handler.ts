@@ -20,17 +20,16 @@ export interface Content {
   readonly headers: string;
 }
 
-/** A write that its owner has answered with a failure, which has left the id free. */
-interface FailedWrite extends Content {
+/** A number that a failed write has given back, and the first write that had it. */
+interface Freed {
   readonly ordinal: number;
+  readonly content: Content | undefined;
 }
 
 /** A handler's writes to one target. */
 export interface Series {
   next: number;
-  /** The numbers that failed writes have given back. */
-  readonly withdrawn: number[];
-  failed?: FailedWrite[];
+  readonly freed: Freed[];
   /** In a repeat: resolves when the latest write has ended. */
   latest?: Promise<unknown>;
   /** The error of a write whose number had another body in an earlier run. */
@@ -169,10 +168,12 @@ export class RunningHandler {
     const step = STEP.getStore()?.handler === this ? STEP.getStore() : undefined;
     this.#ordinals ??= new Map();
     const byTarget = step?.ordinals ?? this.#ordinals;
-    const ordinals = byTarget.get(target) ?? { next: 0, withdrawn: [] };
+    const ordinals = byTarget.get(target) ?? { next: 0, freed: [] };
     byTarget.set(target, ordinals);
-    const retried = contentOf && takeRetried(ordinals, contentOf);
-    const ordinal = retried?.ordinal ?? ordinals.withdrawn.pop() ?? ordinals.next++;
+    const content = ordinals.freed.length === 0 ? undefined : contentOf?.();
+    const taken = takeFreed(ordinals, content);
+    const ordinal = taken?.ordinal ?? ordinals.next++;
+    const free = (): void => void ordinals.freed.push(taken ?? { ordinal, content: contentOf?.() });
     const { bodyDigest, epochFloor, keyspace, operationAgeMs, operationId, route } = contexts[0];
     const keys = contexts.map(({ key }) => key);
     const parent = [keyspace, epochFloor, keys, route, operationId, bodyDigest];
@@ -181,29 +182,34 @@ export class RunningHandler {
       operationId: derivedId(JSON.stringify([parent, step?.name, target, ordinal])),
       operationAgeMs,
       series: ordinals,
-      isAmbiguous: retried?.isAmbiguous === true,
+      isAmbiguous: isAmbiguous(taken?.content, content),
       withdraw: () => {
         this.writeCount--;
-        ordinals.withdrawn.push(ordinal);
+        free();
       },
-      reuseId: () => {
-        if (contentOf !== undefined) (ordinals.failed ??= []).push({ ordinal, ...contentOf() });
-      },
+      reuseId: free,
     };
   }
 }
 
-/** A write with another body is no retry. The failed one keeps its number for the next run. */
-function takeRetried(
-  { failed = [] }: Series,
-  contentOf: () => Content,
-): { readonly ordinal: number; readonly isAmbiguous: boolean } | undefined {
-  if (failed.length === 0) return undefined;
-  const { body, headers } = contentOf();
-  const same = failed.findIndex((one) => one.body === body && one.headers === headers);
-  const at = same === -1 ? failed.findIndex((one) => one.body === body) : same;
-  const [retried] = at === -1 ? [] : failed.splice(at, 1);
-  return retried && { ordinal: retried.ordinal, isAmbiguous: same === -1 || body === undefined };
+/**
+ * The next write takes a free number even if it differs, because it may be a retry with a new
+ * timestamp. A later run is then refused at that number, and makes no write twice.
+ */
+function takeFreed({ freed }: Series, content: Content | undefined): Freed | undefined {
+  const same = freed.findLastIndex((one) => isSameContent(one.content, content));
+  return freed.splice(same, 1)[0];
+}
+
+function isSameContent(first: Content | undefined, again: Content | undefined): boolean {
+  return first?.body === again?.body && first?.headers === again?.headers;
+}
+
+/** Whether two writes differ in a way that their owner cannot see, as it compares only bodies. */
+function isAmbiguous(first: Content | undefined, again: Content | undefined): boolean {
+  if (first === undefined || again === undefined) return false;
+  if (first.body === undefined || again.body === undefined) return true;
+  return first.body === again.body && first.headers !== again.headers;
 }
 
 async function runInFrame<T>(running: RunningHandler, handler: () => T | Promise<T>): Promise<T> {

@@ -190,6 +190,9 @@ test("status 503 leaves the id free, and status 500 does not, as it may have had
   expect([failure.status, failure.headers.get("cadastre-uncommitted")]).toEqual([503, "1"]);
   service.handle = count;
   expect([await (await post()).text(), await (await post()).text()]).toEqual(["2", "2"]);
+  service.handle = failing(429);
+  const limited = await routes.fetch("ada", { method: "POST", path: "/k/ada" });
+  expect([limited.status, limited.headers.get("cadastre-uncommitted")]).toEqual([429, null]);
 });
 
 test("an id stands for its whole body, also if the service answers before that has come", async () => {

@@ -106,8 +106,13 @@ describe.each(Object.entries(FAILURES))("after a nested write whose handler %s",
     expect(await nested(fail, retry)).toEqual({ status: "200", bodies: ["A"] });
   });
 
-  test("another write leaves it its id, so the next run completes both", async () => {
-    const both = [() => ({ body: "A" }), () => ({ body: "B" })];
+  test("a retry that counts its attempts makes the next run fail too", async () => {
+    const both = [() => ({ body: "try 1" }), () => ({ body: "try 2" })];
+    expect(await nested(fail, ...both)).toEqual({ status: "500", bodies: ["try 2"] });
+  });
+
+  test("writes with ids of their own are both completed by the next run", async () => {
+    const both = ["A", "B"].map((body) => () => ({ body, operationId: `op-${body}` }));
     expect(await nested(fail, ...both)).toEqual({ status: "200", bodies: ["B", "A"] });
   });
 
@@ -120,6 +125,14 @@ describe.each(Object.entries(FAILURES))("after a nested write whose handler %s",
     const both = ["a", "b"].map((to) => () => ({ body: "A", headers: { "x-to": to } }));
     expect(await nested(fail, ...both)).toEqual({ status: "500", bodies: ["A"] });
   });
+});
+
+test("a nested write that states no origin, as those of 0.7.0, keeps its failure", async () => {
+  const world = await StateWorld.start("memory");
+  const path = failingOnce(world, 503);
+  const options = { operationId: { clientId: "nested:abc", sequence: 0 } };
+  const answers = [await post(world, path, options), await post(world, path, options)];
+  expect(answers).toEqual(["503 no", "503 no"]);
 });
 
 test("node.run and node.grpc run again after a throw", async () => {

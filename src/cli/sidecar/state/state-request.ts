@@ -183,6 +183,7 @@ export class StateRequest extends ServiceRequest {
     const body = Buffer.concat(held.chunks);
     try {
       await open.commit(toStored({ head: held.head, body }, this.#digest?.value));
+      this.call.leavesIdFree = undefined;
     } catch (error) {
       if (!(error instanceof Rejection) || error.refusal.reason !== "INVALID") throw error;
       this.#replace("stateSize", error.message);
@@ -198,6 +199,7 @@ export class StateRequest extends ServiceRequest {
       const { message, metadata, reason } = otherBody();
       if (this.#digest?.value !== first) throw new Rejection(reason, message, { metadata });
     }
+    this.call.leavesIdFree = undefined;
     this.#own = fromStored(result);
   }
 

@@ -11,7 +11,7 @@ import type { Timers } from "../../client/ports.ts";
 import type { Caches } from "../../node/ranges/caches.ts";
 import type { RunningHandler } from "../../request/running-handler.ts";
 import type { Call } from "../caller/call.ts";
-import { isEventStream } from "../../http/response.ts";
+import { isEventStream, UNCOMMITTED_HEADER } from "../../http/response.ts";
 import { isNotApplied, OUTCOME_HEADER, pairsOf } from "../headers.ts";
 import { HttpUpstreamRequest } from "../http-upstream-request.ts";
 import { UpstreamRequest, type UpstreamOptions } from "../upstream-request.ts";
@@ -182,6 +182,7 @@ class AppRequest extends UpstreamRequest {
       for (const [header, value] of pairsOf(this.call.mark([]))) response.setHeader(header, value);
       if (isNotApplied([OUTCOME_HEADER, response.getHeader(OUTCOME_HEADER)]))
         response.removeHeader(OUTCOME_HEADER);
+      response.removeHeader(UNCOMMITTED_HEADER);
     }
     let result: unknown;
     this.#isInWriter = true;

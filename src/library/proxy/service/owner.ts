@@ -12,7 +12,7 @@ import { isDenial } from "../../http/caller.ts";
 import type { Operations, ProxiedOperation } from "../../node/operations.ts";
 import { noReceipt, vouchForRepeats } from "../../node/repeats.ts";
 import type { RequestPath } from "../../node/request-path.ts";
-import { digestOf, routeOf } from "../../request/operation.ts";
+import { digestOf, mayFreeId, routeOf } from "../../request/operation.ts";
 import type { Call } from "../caller/call.ts";
 import type { Service } from "./service.ts";
 import { proxiedSecretCheck } from "../../http/key-origin.ts";
@@ -65,7 +65,7 @@ export class Owner {
     const begun = this.#begin(call, claim);
     if (!begun.ok) return Promise.resolve(begun);
     const operation = begun.value;
-    if (hasState)
+    if (hasState && mayFreeId(claim))
       call.leavesIdFree = (status) => PUT_OFF.has(status) || (status >= 500 && mayRepeat);
     const isAbandoned = (): boolean => call.isClosed || waiter?.isAbandoned === true;
     const readOnly = isReadMethod(method);

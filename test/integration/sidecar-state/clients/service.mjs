@@ -15,5 +15,7 @@ async function answer(request) {
   return new Promise((resolve) => execFile(program, args, (error) => resolve(error?.message)));
 }
 
-const server = createServer(async (request, response) => response.end(await answer(request)));
+const server = createServer((request, response) => {
+  void answer(request).then((text) => response.end(text));
+});
 server.listen(process.env.PORT, "127.0.0.1", () => process.stdout.write("service is up\n"));

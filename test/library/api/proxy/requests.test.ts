@@ -29,13 +29,15 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     ["unknown", "unknown"],
   ])("a service that has run and relays the outcome %s gives %s", async (relayed, seen) => {
     const it = await fleet(face, ({ url }, response) => {
-      if (url === "/t/apple/set") response.setHeader("cadastre-outcome", relayed).writeHead(503);
-      else response.writeHead(503, { "Cadastre-Outcome": relayed });
+      const given = { "Cadastre-Outcome": relayed, "Cadastre-Uncommitted": "1" };
+      if (url === "/t/apple/set") response.setHeaders(new Headers(given)).writeHead(503);
+      else response.writeHead(503, given);
       response.end();
     });
     for (const path of ["/t/apple/set", "/t/apple"]) {
       const { headers, status } = await send(it[entry], path, { method: "POST" });
       expect([status, headers["cadastre-outcome"]]).toEqual([503, seen]);
+      expect(headers["cadastre-uncommitted"]).toBeUndefined();
     }
   });
 
