@@ -16,7 +16,7 @@ describe("a keyspace without an eligible node", () => {
     expect(cause).toMatch(/^ {2}cause: no node is eligible/);
     expect(await operator.json("status")).toMatchObject({
       verdict: "degraded",
-      clusterVersion: 8,
+      clusterVersion: 9,
       unserved: [{ keyspace: "kv", unownedCount: "2", reason: "noEligibleNode" }],
     });
     await operator.startNode("a");

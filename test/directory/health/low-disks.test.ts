@@ -89,6 +89,7 @@ test("a check-in that arrives at a follower tells the leader the node's room", a
     group: SHARD,
     address: "a:2",
     deleted: [],
+    fleetVersion: 9,
   };
   await cluster.answer(cluster.core(follower).services.moves.checkIn({ ...request, room }, WAIT));
   expect(await summariesAt(cluster, follower)).toHaveLength(1);

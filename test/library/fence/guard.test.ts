@@ -54,7 +54,7 @@ test("an epoch that the directory does not know either is INVALID, once it was a
   expect(reasonFor(seat, madeUp)).toBe("TRANSIENT");
   await directory.clock.settle();
   expect(lookups(directory)).toEqual([
-    { keyspace: "k", keys: [KEY_0], read: { kind: "linearizable" } },
+    { keyspace: "k", keys: [KEY_0], isPosition: true, read: { kind: "linearizable" } },
   ]);
   expect(reasonFor(seat, madeUp)).toBe("INVALID");
   // The answer is for the epoch that was asked about, and for the whole range.

@@ -71,7 +71,7 @@ test("2,000 leases are no cliff: not for a fail-over, and not when all of them e
   for (const endMs = cluster.clock.nowMs() + LEASE_MS + 200; cluster.clock.nowMs() < endMs;) {
     const sentMs = cluster.clock.nowMs();
     const key = new Uint8Array(8).fill(lookups.length * 37);
-    const lookup = client.directory.lookup({ keyspace: "kv", key });
+    const lookup = client.directory.lookup({ keyspace: "kv", key, isPosition: true });
     lookups.push(lookup.then(() => cluster.clock.nowMs() - sentMs));
     await placed.pass(20);
   }

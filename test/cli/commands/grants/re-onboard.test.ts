@@ -13,6 +13,8 @@ function demo(): FakeDirectory {
   fake.distrust("1.102.1", "n1");
   fake.services.moves.acceptStore = () =>
     Promise.resolve(ok({ header: fake.header(), storeId: undefined }));
+  fake.services.moves.previewLoss = () =>
+    Promise.resolve(ok({ header: fake.header(), fallbacks: [] }));
   return fake;
 }
 

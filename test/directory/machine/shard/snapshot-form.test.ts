@@ -242,7 +242,7 @@ test("a snapshot of another machine, form, group or generation is refused by nam
   const machine = new ShardMachine(GROUP);
   expect(restoredBy(machine, altered(0, 0x44))).toContain("no snapshot");
   expect(restoredBy(machine, altered(4, 0))).toContain("not of a shard");
-  expect(restoredBy(machine, altered(5, 9))).toContain("form 9 and this program reads form 8");
+  expect(restoredBy(machine, altered(5, 10))).toContain("form 10 and this program reads form 9");
   expect(restoredBy(machine, altered(7, 2))).toContain("of group 2, generation 0");
   expect(restoredBy(new ShardMachine(GROUP, 3))).toContain("of group 1, generation 3");
 });

@@ -40,7 +40,7 @@ test("reads and totals cover the shards of other servers", async () => {
   expect(
     await cluster.result(
       Promise.all([
-        directory.lookup({ keyspace: "kv", key, read: LINEARIZABLE }, WAIT),
+        directory.lookup({ keyspace: "kv", key, isPosition: true, read: LINEARIZABLE }, WAIT),
         directory.getRange({ rangeId, read: LINEARIZABLE }, WAIT),
         ownership.explainRange({ rangeId }, WAIT),
       ]),
@@ -66,7 +66,9 @@ test("reads and totals cover the shards of other servers", async () => {
     cluster.at(EMPTY).cluster.getStatus({ linearizableGroup: SHARD }, WAIT),
   );
   expect(status.groups.map(({ group }) => group)).toEqual([0, 1]);
-  const { events } = await cluster.answer(directory.getHistory({ keyspace: "kv", key }, WAIT));
+  const { events } = await cluster.answer(
+    directory.getHistory({ keyspace: "kv", key, isPosition: true }, WAIT),
+  );
   expect(events.some(({ owner }) => owner !== undefined)).toBe(true);
 });
 
