@@ -26,7 +26,7 @@ export const LISTS = {
     integration/history
     integration/members/operators-path integration/sidecar-load integration/soak integration/stop
     integration/storage/real-disks integration/watchers integration/drill
-    integration/state-ledger`,
+    integration/state-ledger integration/upgrade/level-upgrade`,
   /** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */
   cores: "sim/raft/raft-network",
   /** The main job on real processes, and what is most likely to differ on another Node. */
