@@ -6,6 +6,7 @@
 
 import type { Refusal } from "../../common/wire/api.ts";
 import { isReason, reasonRow } from "../../common/wire/errors.ts";
+import { refusalNamed } from "../../common/wire/refusal.ts";
 import { descriptorToJson, fieldsOf, itemsOf, jsonToDescriptor } from "./descriptor-json.ts";
 import { localRefusal } from "./errors.ts";
 import { NO_PROOF } from "./routing/attempts/attempt.ts";
@@ -13,7 +14,6 @@ import type { Signal } from "./signals.ts";
 
 /** Repeats the cause of a stranger's denial, for a response whose body cannot be read. */
 export const CAUSE_HEADER = "cadastre-cause";
-import { refusalNamed } from "../../common/wire/refusal.ts";
 
 /** The HTTP error response of a storage node. */
 export interface HttpRefusal {

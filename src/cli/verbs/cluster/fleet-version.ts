@@ -2,6 +2,7 @@
 // `cadastre cluster raise-fleet-version`.
 import type { Command } from "commander";
 import { FIRST_FLEET_VERSION } from "../../../common/base/cluster-version.ts";
+import { named } from "../../../common/base/text/named.ts";
 import type { ClusterStatus, NodeRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import type { CliContext } from "../../context.ts";
@@ -9,7 +10,6 @@ import { CliError } from "../../messages/failure.ts";
 import { addExamples } from "../../messages/help.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 
-const IDS_SHOWN_MAX = 5;
 const RAISE_FLEET_COMMAND = "cadastre cluster raise-fleet-version";
 
 export interface Fleet {
@@ -36,13 +36,11 @@ export function fleetLines({ heldBy, isBehind, version }: Fleet): string[] {
   if (heldBy.length === 0)
     return [`fleet version ${version} waits for a node of this release (${anyway})`];
   // A stopped node is the one that an operator overlooks.
-  const shown = heldBy
+  const ids = heldBy
     .toSorted((a, b) => Number(a.sessionOpen) - Number(b.sessionOpen))
-    .slice(0, IDS_SHOWN_MAX)
     .map(({ nodeId, sessionOpen }) => (sessionOpen ? nodeId : `${nodeId} (stopped)`));
-  const more = heldBy.length > shown.length ? ` and ${heldBy.length - shown.length} more` : "";
   return [
-    `fleet version ${version} is held back by ${shown.join(", ")}${more}`,
+    `fleet version ${version} is held back by ${named(ids)}`,
     "  restart each with this release, or remove it with `cadastre node remove ID`;",
     `  ${anyway}`,
   ];

@@ -6,6 +6,7 @@
 import { FIRST_FLEET_VERSION, OWN_TOOL_PROTOCOL } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { named } from "../../../../common/base/text/named.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { fleetVersionOf, reportedFleetVersion } from "../../../machine/root/registry/fleet.ts";
@@ -18,8 +19,6 @@ import { askRoot } from "../../calls/group-calls.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import type { Handler, Serving } from "../serving.ts";
-
-const IDS_SHOWN_MAX = 5;
 
 const NODES_WITH_MOVERS = shardQuery("NodesWithMovers", struct({}), list(text), ({ shard }) =>
   [...shard.moves.movers.entries()].flatMap(([id, mover]) => (isOfLibrary(mover) ? [id] : [])),
@@ -84,10 +83,9 @@ function isOfLibrary({ protocol }: Mover): boolean {
 }
 
 function refuseRaise(nodeIds: readonly string[], fleetVersion: number): api.Refusal {
-  const more = nodeIds.length > IDS_SHOWN_MAX ? ` and ${nodeIds.length - IDS_SHOWN_MAX} more` : "";
   const message =
     `nodes with a mover have not reported fleet version ${fleetVersion}: ` +
-    `${nodeIds.slice(0, IDS_SHOWN_MAX).join(", ")}${more}; restart each with this release, or ` +
+    `${named(nodeIds)}; restart each with this release, or ` +
     "remove it with `cadastre node remove ID`";
   return refusal("DENIED", message, { metadata: { cause: "fleetVersion" } });
 }

@@ -15,7 +15,7 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type { Finding } from "../../../health/problems.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Serving } from "../serving.ts";
-import { named, NAMED_MAX } from "./named.ts";
+import { named, NAMED_MAX } from "../../../../common/base/text/named.ts";
 
 /** Makes a node a witness if it reports data of a later keyspace than the shard has. */
 export async function stopForLaterKeyspaces(

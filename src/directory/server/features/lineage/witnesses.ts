@@ -32,7 +32,7 @@ import { type Duty, shardLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runne
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { deletedKeyspaceFindings } from "./deleted-keyspaces.ts";
-import { named } from "./named.ts";
+import { named } from "../../../../common/base/text/named.ts";
 
 const PASS_ON_MS = 2_000;
 
