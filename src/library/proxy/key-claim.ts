@@ -113,11 +113,11 @@ export class KeyRuleClaim {
 
   /** Returns the pause before the next attempt. undefined: there is none. */
   async #onFailure(error: CoordinationError): Promise<number | undefined> {
-    const { field, metadata, reason } = error.refusal;
+    const { field, metadata } = error.refusal;
     if (this.#parts.stopped.aborted) return undefined;
     if (metadata["cause"] === "keyRules") return await this.#onRival(error);
     // The cluster is not upgraded yet, and compares nothing. An old server lacks the method.
-    const isUnknown = reason === "INVALID" && (field === undefined || field === "method");
+    const isUnknown = metadata["grpc_status"] === "UNIMPLEMENTED" || field === "method";
     if (isUnknown || metadata["cause"] === "clusterVersion") {
       this.#clear();
       return KEY_RULES_REPORT_MS;

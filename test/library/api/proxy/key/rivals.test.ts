@@ -125,7 +125,7 @@ test("until the cluster answers, requests wait within their limits", async () =>
 });
 
 test.each([
-  ["INVALID", {}],
+  ["INVALID", { metadata: { grpc_status: "UNIMPLEMENTED" } }],
   ["INVALID", { field: "method" }],
   ["DENIED", { metadata: { cause: "clusterVersion" } }],
 ] as const)("a cluster that answers %s %j is asked again later", async (reason, details) => {
@@ -138,4 +138,14 @@ test.each([
   expect((await send(a, "/t/apple")).body).toBe("a");
   await world.until(() => claim.mock.calls.length === 2);
   expect(a.events).toMatchObject({ warnings: [], stops: [] });
+});
+
+test("any other refusal of the claim stops the node, and is not taken for an old server", async () => {
+  const { join, world } = await instances();
+  const a = await join("a");
+  const error = localError("INVALID", "the claim is malformed");
+  vi.spyOn(world.cadastre.client.ownership, "claimKeyRules").mockRejectedValueOnce(error);
+  a.mount(OLD);
+  await world.until(() => a.events.stops.length > 0);
+  expect(a.events.stops).toEqual([error]);
 });
