@@ -43,7 +43,8 @@ export class NodeFronts {
   }
 
   proxy(options: ProxyOptions): ProxyListener {
-    return proxyListener(this.#open(options, upstreamService(options)), this.#onAttach);
+    const service = upstreamService(options, this.#parts.life.ranges.caches);
+    return proxyListener(this.#open(options, service), this.#onAttach);
   }
 
   /** The cluster has put another process in this one's place, which may read keys elsewhere. */

@@ -1,11 +1,12 @@
 // An application behind the middleware with a write-through cache of one counter.
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { expect, test } from "vitest";
 import type { MiddlewareOptions, StorageNode } from "../../../../src/index.ts";
 import { listen, OPTIONS, realWorld, send } from "./fleet.ts";
 
 const POST = { method: "POST" };
 
-async function counters() {
+async function counters(kind = "middleware") {
   const world = await realWorld();
   const database = { count: 0 };
   const start = async (id: string) => {
@@ -19,22 +20,29 @@ async function counters() {
       if (state.failures-- > 0) throw new Error("cannot drop");
       for (const key of cache.keys()) if (!node.owns("kv", key)) cache.delete(key);
     });
-    const sharded = node.middleware({ ...OPTIONS, memory: "lazy" });
-    port.server.on("request", (request, response) =>
-      sharded(request, response, async () => {
-        const count = cache.get("apple") ?? database.count;
-        if (request.method === "POST") {
-          database.count = count + 1;
-          cache.set("apple", database.count);
-        } else if (request.url?.endsWith("?slow") === true && id === "a") {
-          state.isReading = true;
-          await state.slowRead.promise;
-          cache.set("apple", count);
-          state.isReading = false;
-        }
-        response.end();
-      }),
-    );
+    const handle = async (request: IncomingMessage, response: ServerResponse) => {
+      const count = cache.get("apple") ?? database.count;
+      if (request.method === "POST") {
+        database.count = count + 1;
+        cache.set("apple", database.count);
+      } else if (request.url?.endsWith("?slow") === true && id === "a") {
+        state.isReading = true;
+        await state.slowRead.promise;
+        cache.set("apple", count);
+        state.isReading = false;
+      }
+      response.end();
+    };
+    if (kind === "proxy") {
+      const { address: upstream, server } = await listen();
+      server.on("request", (request, response) => void handle(request, response));
+      port.server.on("request", node.proxy({ ...OPTIONS, upstream, memory: "lazy" }));
+    } else {
+      const sharded = node.middleware({ ...OPTIONS, memory: "lazy" });
+      port.server.on("request", (request, response) =>
+        sharded(request, response, () => handle(request, response)),
+      );
+    }
     return { ...port, node, state, warnings };
   };
   const a = await start("a");
@@ -82,10 +90,14 @@ test("a key that comes back is not served once the lost listener is gone", async
   expect(a.warnings.at(-1)).toContain("no lost listener any more");
 });
 
-test.each(["before", "after"])(
-  "a read that fills the cache late, %s its key comes back, loses no write",
-  async (when) => {
-    const { a, add, b, database, moveTo, world } = await counters();
+test.each([
+  ["before", "middleware"],
+  ["after", "middleware"],
+  ["before", "proxy"],
+])(
+  "a read that fills the cache late, %s its key comes back, loses no write behind a %s",
+  async (when, kind) => {
+    const { a, add, b, database, moveTo, world } = await counters(kind);
     const fill = async () => {
       a.state.slowRead.resolve();
       await world.until(() => !a.state.isReading);
