@@ -88,6 +88,8 @@ spec:
             - --key-path=/visits/:key
             - --upstream=127.0.0.1:3000
             - --state
+            # Safe while the service's container has the no_proxy above.
+            - --allow-unchecked-proxy
             - --transfer-port=8445
             - --health-path=/healthz
             - --stop-timeout=180s

@@ -55,6 +55,7 @@ export interface ServiceNodeOptions extends MemoryOptions, StopTimes {
   /** Needed with `state`. */
   readonly dataDir?: string | undefined;
   readonly allowBypass?: boolean | undefined;
+  readonly allowUncheckedProxy?: boolean | undefined;
   readonly command?: Command | undefined;
   /** The service's environment, as far as the sidecar knows it. */
   readonly env: NodeJS.ProcessEnv;
@@ -85,7 +86,7 @@ export class ServiceNode implements Backend {
   readonly #upstream: Upstream;
   readonly #health: ServiceHealth;
   readonly #guard: MemoryGuard;
-  readonly #proxyCheck = new ProxyCheck();
+  readonly #proxyCheck: ProxyCheck;
   #hooks: Hooks | undefined;
   #state: KeptState | undefined;
   #node: StorageNode | undefined;
@@ -100,6 +101,7 @@ export class ServiceNode implements Backend {
     const { command, drainMs, hooksPath, logger } = options;
     this.failed = new Promise((resolve) => (this.#fail = resolve));
     this.#options = options;
+    this.#proxyCheck = new ProxyCheck({ ...options, isChild: command !== undefined });
     this.#mode = defined(memoryModeOf(options), "the flags say what the service keeps");
     this.#supervisor =
       command &&
@@ -225,7 +227,9 @@ export class ServiceNode implements Backend {
     const log = new LogLimit(logger, systemClock);
     const problem = "the service wrote to a cadastre-state URL after its response, without effect";
     const onLateWrite = (): void => log.warn("lateStateWrite", "", { problem });
-    return KeptState.open(defined(dataDir, "a sidecar with state has a directory"), onLateWrite);
+    const diversion = (): Error | undefined => this.#proxyCheck.error(this.#upstream.address);
+    const folder = defined(dataDir, "a sidecar with state has a directory");
+    return KeptState.open(folder, { onLateWrite, diversion });
   }
 
   /** If a planned restart were a fault, ranges would leave, and restart their next owner too. */
@@ -254,7 +258,7 @@ export class ServiceNode implements Backend {
     const { allowBypass, http, listen, upstream: given } = this.#options;
     if (this.#health.state !== "ready") return undefined;
     const { address: upstream } = this.#upstream;
-    const proxied = this.#state && this.#proxyCheck.error(upstream, this.#options.env);
+    const proxied = this.#state && this.#proxyCheck.error(upstream);
     if (proxied !== undefined || allowBypass === true) return proxied;
     const hasVariables = given === undefined;
     const isServing = this.#node !== undefined;

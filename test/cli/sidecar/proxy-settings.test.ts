@@ -1,9 +1,9 @@
 // A service's calls to its state URL must not go to a proxy.
 import { expect, test } from "vitest";
 import { ProxyCheck, withLoopbackExempt } from "../../../src/cli/sidecar/state/proxy-settings.ts";
-import { freeAddress } from "../../kit/processes/ports.ts";
 
 const PROXY = "http://proxy.invalid";
+const ADDRESS = "127.0.0.1:1";
 
 test.each([
   [{}, "127.0.0.1", "127.0.0.1"],
@@ -24,9 +24,16 @@ test("without a proxy for HTTP, the environment stays as it is", () => {
   expect(withLoopbackExempt(env)).toEqual(env);
 });
 
-test("a service that cannot be seen is taken to have the sidecar's environment", async () => {
-  const address = await freeAddress();
-  const errorWith = (env: NodeJS.ProcessEnv) => new ProxyCheck().error(address, env)?.message;
+test("without /proc, only a service that the sidecar has started needs no flag", () => {
+  const errorFor = (isChild: boolean) => new ProxyCheck({ env: {}, isChild }, false).error(ADDRESS);
+  expect(errorFor(false)?.message).toContain("cannot see the service's variables");
+  expect(errorFor(true)).toBeUndefined();
+});
+
+test("a service that may be unseen is taken to have the sidecar's environment", () => {
+  const errorWith = (env: NodeJS.ProcessEnv) =>
+    new ProxyCheck({ env, isChild: false, allowUncheckedProxy: true }, false).error(ADDRESS)
+      ?.message;
   const java = "-Dhttp.proxyHost=proxy.invalid -Dhttp.nonProxyHosts=";
   expect(errorWith({ HTTP_PROXY: PROXY, no_proxy: "localhost" })).toContain("HTTP_PROXY would");
   expect(errorWith({ http_proxy: PROXY, no_proxy: "a", NO_PROXY: "*" })).toContain("http_proxy");

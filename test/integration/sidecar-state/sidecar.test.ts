@@ -286,6 +286,7 @@ test("flags and keyspaces that do not fit are refused by name", async () => {
     [`${stateful} --state --upstream 127.0.0.1:1`]: "Give --data-dir",
     [`${stateful} --memory keep ${own}`]: `keyspace ${stateful} has state`,
     [`${stateful} --memory keep --replicas 3 ${own}`]: "--replicas has no effect without --state",
+    [`${plain} --memory keep --allow-unchecked-proxy ${own}`]: "unchecked-proxy has no effect",
     [`${plain} --state ${own}`]: "was created without state",
     [`new --state --replicas 2 --data-dir unused -- true`]: "--min-in-sync",
   };

@@ -13,7 +13,7 @@ import { Verbs } from "../../kit/processes/verbs.ts";
 import { findPython } from "../foreign/python.ts";
 
 const CLIENTS = path.join(import.meta.dirname, "clients");
-const NAME = "a b+c/../d%?#";
+const NAME = "a b+c/../d%?#&=";
 const { endpoints } = await RealCluster.start(1);
 const python = await findPython("requests");
 let count = 0;
@@ -90,19 +90,28 @@ test("every client reaches its state past any proxy, which other hosts keep", as
   }
 }, 180_000);
 
+test("no client resolves the dots and slashes of a name", async () => {
+  const clients = Object.values(await buildClients());
+  const run = await startService({});
+  const script = "fetch(process.argv[1], { method: 'PUT' })";
+  for (const name of ["notes/../balance", "../../x", "..", "a//./b/"]) {
+    const commands = clients.map((words) => [...words, "usual", "$URL", name]);
+    commands.push(curl(name), [process.execPath, "-e", script, `$URL/rows/${name}`]);
+    for (const words of commands)
+      expect(await run(words), words.join(" ")).toEqual({ status: 200, text: "", rows: [name] });
+  }
+}, 180_000);
+
 test("a name that a client's usual encoding leaves ambiguous fails the request", async () => {
-  const { go = [], HttpClient = [], requests = [], urllib = [] } = await buildClients();
+  const { go = [], HttpClient = [], requests = [] } = await buildClients();
   const run = await startService({});
   const commands = [
-    [...urllib, "usual", "$URL", "notes/../balance"],
-    [...urllib, "usual", "$URL", ".."],
-    [...requests, "usual", "$URL", "notes/1"],
-    [...requests, "exact", "$URL", ".."],
-    [...requests, "exact", "$URL", "."],
+    [...requests, "joined", "$URL", "notes/../balance"],
+    [...go, "joined", "$URL", "notes/../balance"],
+    [...go, "usual", "$URL", "a&b"],
     [...HttpClient, "usual", "$URL", "a b"],
     [...HttpClient, "exact", "$URL", "x".repeat(40_000)],
     [...go, "usual", "$URL", "a+b"],
-    curl(".."),
     [...curl(""), "--request-target", "$URL/rows/a b"],
   ];
   for (const words of commands)

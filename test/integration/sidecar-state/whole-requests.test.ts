@@ -20,14 +20,14 @@ let keyspaceCount = 0;
 
 afterEach(cleanUp);
 
-async function spawnSidecar(words: readonly string[], env = {}) {
+async function spawnSidecar(words: readonly string[], env = {}, by: string[] = []) {
   const listen = await freeAddress();
   const name = `ks${++keyspaceCount}`;
   const terms = "--kind hash --state --replicas 1 --placement auto --partitions 1";
   await inProcessVerbs.must(`keyspace create ${name} ${terms}`);
   const line = `sidecar ${name} --keyspace ${name} --key-path /:key --listen ${listen} -o json`;
   const own = ["--state", "--data-dir", freshFolder(), "--timeout", "30s"];
-  const running = new Verbs(BINARY, endpoints, { env }).spawn(line, ...own, ...words);
+  const running = new Verbs(BINARY, endpoints, { by, env }).spawn(line, ...own, ...words);
   return { running, url: `http://${listen}/ada` };
 }
 
@@ -48,13 +48,13 @@ async function startScripted() {
 
 /** Sends the pieces as they are, one packet each, and resolves with the start of the answer. */
 async function sendRaw({ request }: Served, pieces: readonly string[]): Promise<string> {
-  const { pathname, port } = new URL(String(request.headers["cadastre-state"]));
+  const { pathname, port, search } = new URL(String(request.headers["cadastre-state"]));
   const socket = connect({ host: "127.0.0.1", port: Number(port), noDelay: true });
   let answer = "";
   socket.on("data", (chunk) => (answer += String(chunk)));
   const closed = once(socket, "close");
   for (const piece of pieces) {
-    socket.write(piece.replace("URL", pathname));
+    socket.write(piece.replace("URL", pathname + search).replace("PATH", pathname));
     if (pieces.length > 1) await holdFor(50);
   }
   await closed;
@@ -108,9 +108,12 @@ test("a write after the response has begun voids the commit, or breaks the strea
 test("an ambiguous name, and a call that is not HTTP, void the request", async () => {
   const { ask } = await startScripted();
   const rest = " HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
-  const targets = ["/a+b", "/a/b", "/a\\b", "/..", "/.", "?after=a+b", "?prefix=a&prefix=b"];
+  const targets = ["/a+b", "/a&b", "/a&", "/a#b", "?after=a+b", "?prefix=a&prefix=b", "&call="];
   const calls = [
     ...targets.map((target) => [`GET URL/rows${target}${rest}`]),
+    [`PUT PATHrows/a?call=${rest}`],
+    [`GET PATH?${rest}`],
+    [`DELETE URL/alarm&at=1${rest}`],
     [`PUT URL/rows/a b${rest}`],
     ["PUT URL/rows/", `${"x".repeat(20_000)}${rest}`],
     ["PUT URL/rows/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\na", "é"],
@@ -125,13 +128,24 @@ test("an ambiguous name, and a call that is not HTTP, void the request", async (
     expect(answer).toContain("400 Bad Request");
   }
   const exact = async (served: Served) => {
-    for (const name of ["%2E%2E", "...", "a%2Bb", "a%20b"])
+    for (const name of ["..", "%2E", "a%2Bb", "a%20b", "a/../b?c=d\\"])
       await sendRaw(served, [`PUT URL/rows/${name}${rest}`]);
     const listed = await served.state("GET", "/rows?after=");
     const { rows } = (await listed.json()) as { rows: { name: string }[] };
     return rows.map(({ name }) => name).join();
   };
-  expect(await ask("POST", exact)).toBe("200 ..,...,a b,a+b");
+  expect(await ask("POST", exact)).toBe("200 .,..,a b,a+b,a/../b?c=d\\");
+  // Clients add parameters to the URL's query, encode it anew, or replace it.
+  const listings = [
+    "URL/rows?prefix=a%2B&limit=1",
+    "URL/rows&prefix=a%2B",
+    "PATH?after=a&call=%2Frows%3Fprefix%3Da%2B",
+    "PATH?prefix=a%2B",
+  ];
+  for (const target of listings) {
+    const answer = await ask("GET", (served) => sendRaw(served, [`GET ${target}${rest}`]));
+    expect(answer, target).toContain('{"rows":[{"name":"a+b","utf8":"","base64":""}],"next":null}');
+  }
 });
 
 test("a started service gets past a proxy, and another is refused until it does", async () => {
@@ -148,6 +162,53 @@ test("a started service gets past a proxy, and another is refused until it does"
   expect((await running.ended).code).toBe(2);
 });
 
+test("a service that the sidecar cannot see is refused, unless a flag says so", async () => {
+  const { address } = await StateService.start();
+  const hidden = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const refused = await spawnSidecar(["--upstream", address], {}, hidden);
+  await refused.running.says("give --allow-unchecked-proxy");
+  expect((await refused.running.ended).code).toBe(2);
+  const flags = ["--upstream", address, "--allow-unchecked-proxy"];
+  const allowed = await spawnSidecar(flags, {}, hidden);
+  await allowed.running.says('"event":"listening"');
+  expect(await (await fetch(allowed.url, { method: "POST" })).text()).toBe("1");
+});
+
+test("no request succeeds at a service that was restarted with a proxy", async () => {
+  const upstream = await freeAddress();
+  const serve = async (env: NodeJS.ProcessEnv) => {
+    const service = start(SERVICE, [], { env: { ...env, PORT: upstream.split(":")[1] } });
+    await service.says("service is up");
+    return service;
+  };
+  const first = await serve({});
+  const { running, url } = await spawnSidecar(["--upstream", upstream]);
+  await running.says('"event":"listening"');
+  const put = ["curl", "-s", "-X", "PUT", "-d", "value", "$URL/rows/a"];
+  const write = () => fetch(url, { method: "POST", body: JSON.stringify(put) });
+  expect((await write()).status).toBe(200);
+  await first.stop("SIGKILL");
+  await serve({ http_proxy: `http://${await freeAddress()}`, no_proxy: "inner" });
+  // The sidecar may have noticed the proxy, and closed its port.
+  expect(
+    await write().then(
+      ({ ok }) => ok,
+      () => false,
+    ),
+  ).toBe(false);
+  await running.says("add 127.0.0.1 to no_proxy for the service");
+});
+
+test("a service that has written its title over its environment counts as unseen", async () => {
+  const address = await freeAddress();
+  const script = `$0 = "server"; $| = 1; $port = IO::Socket::INET->new(LocalAddr => "${address}",
+    Listen => 1); print "up\\n"; sleep`;
+  await startProgram("perl", ["-MIO::Socket::INET", "-e", script]).says("up");
+  const errorFor = (isChild: boolean) => new ProxyCheck({ env: {}, isChild }).error(address);
+  expect(errorFor(false)?.message).toContain("cannot see the service's variables");
+  expect(errorFor(true)).toBeUndefined();
+});
+
 test("a service is judged by its own environment, also after it was replaced", async () => {
   const address = await freeAddress();
   const script = `net.createServer().listen(${address.split(":")[1]}, "127.0.0.1", () =>
@@ -157,11 +218,11 @@ test("a service is judged by its own environment, also after it was replaced", a
     await service.says("up");
     return service;
   };
-  const check = new ProxyCheck();
+  const check = new ProxyCheck({ env: { http_proxy: "http://proxy.invalid" }, isChild: false });
   const first = await serve({});
-  expect(check.error(address, { http_proxy: "http://proxy.invalid" })).toBeUndefined();
+  expect(check.error(address)).toBeUndefined();
   await first.stop("SIGKILL");
-  expect(check.error(address, {})).toBeUndefined();
+  expect(check.error(address)).toBeUndefined();
   await serve({ all_proxy: "http://proxy.invalid" });
-  expect(check.error(address, {})?.message).toContain("all_proxy would send");
+  expect(check.error(address)?.message).toContain("all_proxy would send");
 });

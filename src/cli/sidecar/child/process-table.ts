@@ -109,11 +109,8 @@ const PROC_TABLE: ProcessTable = {
     return textOf(`/proc/${pid}/wchan`).includes("sigtimedwait");
   },
   holdersOf(port) {
-    const text = textOf("/proc/net/tcp") + textOf("/proc/net/tcp6");
-    if (text === "") return () => undefined;
-    const hex = port.toString(16).toUpperCase().padStart(4, "0");
-    const rows = text.matchAll(new RegExp(`:${hex} \\S+ ${TCP_LISTEN}(?: +\\S+){5} +(\\d+)`, "g"));
-    const sockets = new Set([...rows].map(([, inode]) => `socket:[${inode}]`));
+    const sockets = listenersOn(port);
+    if (sockets === undefined) return () => undefined;
     return (pid) => {
       if (linkOf(`/proc/${pid}/exe`) === undefined) return undefined;
       const folder = `/proc/${pid}/fd`;
@@ -121,6 +118,15 @@ const PROC_TABLE: ProcessTable = {
     };
   },
 };
+
+/** The sockets that listen on a port, also those of hidden processes. undefined: not on Linux. */
+export function listenersOn(port: number): ReadonlySet<string> | undefined {
+  const text = textOf("/proc/net/tcp") + textOf("/proc/net/tcp6");
+  if (text === "") return undefined;
+  const hex = port.toString(16).toUpperCase().padStart(4, "0");
+  const rows = text.matchAll(new RegExp(`:${hex} \\S+ ${TCP_LISTEN}(?: +\\S+){5} +(\\d+)`, "g"));
+  return new Set([...rows].map(([, inode]) => `socket:[${inode}]`));
+}
 
 function childrenOf(pid: number): number[] {
   return (numbersIn(`/proc/${pid}/task`) ?? []).flatMap((thread) =>

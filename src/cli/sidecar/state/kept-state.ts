@@ -18,7 +18,7 @@ import { IDLE_CONNECTION_MS, type StartRequest } from "../../../library/proxy/se
 import { toError } from "../../../library/request/errors.ts";
 import { CliError } from "../../messages/failure.ts";
 import type { Upstream } from "../call-service.ts";
-import { Grant, StatePort } from "./state-port.ts";
+import { StatePort, type StatePortOptions } from "./state-port.ts";
 import { StateRequest } from "./state-request.ts";
 
 const STORE_FOLDER = "state";
@@ -40,12 +40,12 @@ export class KeptState {
     this.#port = port;
   }
 
-  static async open(dataDir: string, onLateWrite: () => void): Promise<KeptState> {
+  static async open(dataDir: string, options: StatePortOptions): Promise<KeptState> {
     const store = await openLevelStore(path.join(dataDir, STORE_FOLDER)).catch((cause: unknown) => {
       throw new CliError({ message: toError(cause).message, cause });
     });
     keepPrivate(dataDir);
-    const port = new StatePort(onLateWrite);
+    const port = new StatePort(options);
     await port.listen();
     return new KeptState(store, port);
   }
@@ -76,7 +76,7 @@ export class KeptState {
     const version = await open.version();
     if (!target.mayTake(context)) throw new Error("the service is not running");
     const { address } = target.upstream;
-    const grant = new Grant(open);
+    const grant = this.#port.grantFor(open);
     const added = { ...contextHeaders(context), ...this.#port.begin(grant, version) };
     const own = ["Host", address, "Content-Length", "0", "cadastre-event", "alarm"];
     const headers = [...own, ...Object.entries(added).flat()];

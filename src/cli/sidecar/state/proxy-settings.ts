@@ -6,10 +6,17 @@
 import { splitAddress } from "../../../directory/server/config/schema.ts";
 import { usageError } from "../../messages/failure.ts";
 import { LOOPBACK } from "../child/ports.ts";
-import { type ProcessId, systemTableKind, tableOf, textOf } from "../child/process-table.ts";
+import {
+  listenersOn,
+  type ProcessId,
+  systemTableKind,
+  tableOf,
+  textOf,
+} from "../child/process-table.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
+const PROCESSES = tableOf("proc");
 const PROXY_VARIABLE = /^(?:http|all)_proxy$/i;
 const JAVA_PROXY = /-D(?:http\.proxyHost|proxyHost|socksProxyHost)=\S/;
 /** Java leaves loopback out of every proxy, unless one of these lists is given and empty. */
@@ -25,34 +32,83 @@ export function withLoopbackExempt(env: Environment): Environment {
   return { ...env, no_proxy: withLoopback(lower), NO_PROXY: withLoopback(upper) };
 }
 
+export interface ProxyCheckOptions {
+  /** The service's environment as far as the sidecar knows it, which stands for a hidden one. */
+  readonly env: Environment;
+  /** The sidecar starts the service, with that environment. */
+  readonly isChild: boolean;
+  readonly allowUncheckedProxy?: boolean | undefined;
+}
+
 /** Looks at the settings with which the service was started, wherever they came from. */
 export class ProxyCheck {
-  readonly #table = tableOf(systemTableKind() === "proc" ? "proc" : "none");
-  /** The processes that listen on the service's port. undefined: there has been no check yet. */
-  #checked: readonly ProcessId[] | undefined;
+  readonly #hasProc: boolean;
+  readonly #options: ProxyCheckOptions;
+  /** The processes that listened on the service's port at the last search. */
+  #checked: readonly ProcessId[] = [];
+  /** The service is hidden, or has been refused. */
+  #isFinal = false;
+  #error: Error | undefined;
 
-  /**
-   * The error with which the sidecar refuses the service, if it must. `assumed` stands for the
-   * environment of a service whose processes are hidden, as in another container.
-   */
-  error(upstream: string, assumed: Environment): Error | undefined {
-    const checked = this.#checked;
-    const isAlive = ({ pid, start }: ProcessId): boolean => this.#table.startOf(pid) === start;
-    // A search reads the open files of every process, so only a replaced service is searched for.
-    if (checked !== undefined && (checked.length === 0 || checked.some(isAlive))) return undefined;
-    const holdsPort = this.#table.holdersOf(splitAddress(upstream).port);
-    const holders = (this.#table.list() ?? []).filter(({ pid }) => holdsPort(pid) === true);
-    if (holders.length === 0 && checked !== undefined) return undefined;
-    this.#checked = holders;
-    if (holders.length === 0) return errorFor(assumed, "", "the service and the sidecar");
-    const environmentOf = this.#table.environments();
-    for (const { pid } of holders) {
-      const commandLine = textOf(`/proc/${pid}/cmdline`).replaceAll("\0", " ");
-      const error = errorFor(toEnvironment(environmentOf(pid)), commandLine, "the service");
-      if (error !== undefined) return error;
-    }
-    return undefined;
+  constructor(options: ProxyCheckOptions, hasProc: boolean = systemTableKind() === "proc") {
+    this.#hasProc = hasProc;
+    this.#options = options;
   }
+
+  /** The error with which the sidecar refuses the service, if it must. */
+  error(upstream: string): Error | undefined {
+    const isAlive = ({ pid, start }: ProcessId): boolean => PROCESSES.startOf(pid) === start;
+    // A search reads the open files of every process, so only a replaced service is searched for.
+    if (this.#isFinal || this.#checked.some(isAlive)) return this.#error;
+    this.#error = this.#search(splitAddress(upstream).port);
+    this.#isFinal ||= this.#error !== undefined;
+    return this.#error;
+  }
+
+  #search(port: number): Error | undefined {
+    const { isChild } = this.#options;
+    const sockets = this.#hasProc ? listenersOn(port) : undefined;
+    if (sockets === undefined) {
+      this.#isFinal = true;
+      return this.#errorIfUnseen(isChild);
+    }
+    if (sockets.size === 0) return undefined;
+    const holdsPort = PROCESSES.holdersOf(port);
+    const holders = (PROCESSES.list() ?? []).filter(({ pid }) => holdsPort(pid) === true);
+    if (holders.length > 0) {
+      this.#checked = holders;
+      return holders.map(({ pid }) => this.#errorOf(pid)).find((error) => error !== undefined);
+    }
+    // A service that is just ending would pass for a hidden one.
+    const hasEnded = sockets.isDisjointFrom(listenersOn(port) ?? sockets);
+    if (hasEnded || (isChild && this.#checked.length > 0)) return undefined;
+    this.#isFinal = true;
+    // Even a child may have another environment then, as after `docker run` or `sudo`.
+    return this.#errorIfUnseen(false);
+  }
+
+  #errorOf(pid: number): Error | undefined {
+    const words = PROCESSES.environments()(pid);
+    if (isOverwritten(words)) return this.#errorIfUnseen(this.#options.isChild);
+    const commandLine = textOf(`/proc/${pid}/cmdline`).replaceAll("\0", " ");
+    return errorFor(toEnvironment(words), commandLine, "the service");
+  }
+
+  #errorIfUnseen(isInherited: boolean): Error | undefined {
+    const { allowUncheckedProxy, env } = this.#options;
+    if (isInherited || allowUncheckedProxy === true)
+      return errorFor(env, "", "the service and the sidecar");
+    return usageError(
+      "the sidecar cannot see the service's variables, and an HTTP proxy in them would take " +
+        "the calls to its state URL",
+      `add ${LOOPBACK} to the service's no_proxy, and give --allow-unchecked-proxy`,
+    );
+  }
+}
+
+/** To set their process's title, nginx, Gunicorn and others write over the first environment. */
+function isOverwritten(words: readonly string[]): boolean {
+  return words.slice(0, -1).some((word) => !word.includes("=")) || Boolean(words.at(-1));
 }
 
 function errorFor(env: Environment, commandLine: string, who: string): Error | undefined {

@@ -16,7 +16,7 @@ import { Rejection } from "../../../library/request/context.ts";
 import { toError } from "../../../library/request/errors.ts";
 import { LOOPBACK } from "../child/ports.ts";
 import { refuse } from "../refuse.ts";
-import { type CallAnswer, CallError, read, write } from "./state-calls.ts";
+import { type CallAnswer, CallError, read, URL_END, write } from "./state-calls.ts";
 
 const TOKEN = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/;
 const TOKENS = new RegExp(TOKEN, "g");
@@ -36,10 +36,13 @@ export class Grant {
   failure: string | undefined;
   /** Called for the first failure. */
   onFailure: ((why: string) => void) | undefined;
+  hasCall = false;
+  readonly #diversion: () => Error | undefined;
   #hasResponse = false;
 
-  constructor(open: OpenState) {
+  constructor(open: OpenState, diversion: () => Error | undefined) {
     this.open = open;
+    this.#diversion = diversion;
   }
 
   get hasResponse(): boolean {
@@ -50,6 +53,8 @@ export class Grant {
   onResponse(): void {
     this.#hasResponse = true;
     if (this.pendingCount > 0) this.fail(LATE);
+    const diversion = this.hasCall ? undefined : this.#diversion();
+    if (diversion !== undefined) this.fail(diversion.message);
   }
 
   fail(why: string): void {
@@ -57,6 +62,12 @@ export class Grant {
     this.failure = why;
     this.onFailure?.(why);
   }
+}
+
+export interface StatePortOptions {
+  readonly onLateWrite: () => void;
+  /** Why the present service's calls may not reach the port. Asked when a request has made none. */
+  readonly diversion: () => Error | undefined;
 }
 
 /** The first bytes of a connection's calls, which name the request if Node cannot parse a call. */
@@ -70,11 +81,11 @@ export class StatePort {
   readonly #starts = new WeakMap<Duplex, CallStarts>();
   // A service's idle connection is never closed under a call that it is just sending.
   readonly #server = createServer({ keepAliveTimeout: 0, requireHostHeader: false });
-  readonly #onLateWrite: () => void;
+  readonly #options: StatePortOptions;
   #origin = "";
 
-  constructor(onLateWrite: () => void) {
-    this.#onLateWrite = onLateWrite;
+  constructor(options: StatePortOptions) {
+    this.#options = options;
     const onCall = (request: IncomingMessage, response: ServerResponse): void =>
       this.#onCall(request, response);
     this.#server.on("connection", (socket) => this.#noteStarts(socket));
@@ -92,11 +103,15 @@ export class StatePort {
     this.#server.close().closeAllConnections();
   }
 
+  grantFor(open: OpenState): Grant {
+    return new Grant(open, this.#options.diversion);
+  }
+
   /** Makes the URL known until `end`, and returns the headers that tell the service of it. */
   begin(grant: Grant, version: string): Record<string, string> {
     this.#grants.set(grant.token, grant);
     return {
-      "cadastre-state": this.#origin + grant.token,
+      "cadastre-state": this.#origin + grant.token + URL_END,
       "cadastre-version": version,
       "cadastre-next-version": grant.open.nextVersion,
     };
@@ -146,9 +161,10 @@ export class StatePort {
   ): Promise<CallAnswer | undefined> {
     const { method = "" } = request;
     if (grant === undefined || grant.hasResponse) {
-      if (method !== "GET") this.#onLateWrite();
+      if (method !== "GET") this.#options.onLateWrite();
       throw new CallError(410, grant === undefined ? ENDED : LATE);
     }
+    grant.hasCall = true;
     if (method === "GET") return await read(grant.open.state, target);
     grant.pendingCount++;
     const body = await bodyOf(request);

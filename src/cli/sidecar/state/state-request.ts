@@ -27,7 +27,7 @@ import { toError } from "../../../library/request/errors.ts";
 import { otherBody } from "../../../library/request/operation.ts";
 import { RunningHandler } from "../../../library/request/running-handler.ts";
 import { BodyDigest } from "./body-digest.ts";
-import { Grant, type StatePort } from "./state-port.ts";
+import type { Grant, StatePort } from "./state-port.ts";
 import {
   fromStored,
   type StoredResponse,
@@ -172,7 +172,7 @@ export class StateRequest extends ServiceRequest {
     const { withoutReceipt: refusal } = this.#options;
     if (refusal !== undefined) throw new Rejection(refusal.reason, refusal.message, refusal);
     if (!this.mayWrite()) return;
-    const grant = (this.#grant = new Grant(open));
+    const grant = (this.#grant = this.#parts.port.grantFor(open));
     // The time for connecting begins now.
     this.ageMs = 0;
     await this.#wait(() => send(this.#parts.port.begin(grant, version)));

@@ -13,6 +13,11 @@ import { memoryModeOf } from "../../sidecar/memory/modes.ts";
 import type { SidecarFlags } from "./flags.ts";
 
 const STATE_REPLICAS = 3;
+const STATE_FLAGS = [
+  ["--replicas", "replicas"],
+  ["--transfer-port", "transferPort"],
+  ["--allow-unchecked-proxy", "allowUncheckedProxy"],
+] as const;
 
 /** What a sidecar needs of its keyspace. */
 export type NewKeyspace = Pick<SidecarFlags, "replicas" | "state">;
@@ -69,10 +74,11 @@ export function checkSidecarFlags(flags: SidecarFlags, hasCommand: boolean): voi
   checkMemory(flags, hasCommand);
 }
 
-function checkState({ dataDir, replicas, state, transferPort, upstream }: SidecarFlags): void {
+function checkState(flags: SidecarFlags): void {
+  const { dataDir, state, upstream } = flags;
   if (state !== true) {
-    if ((replicas ?? transferPort) === undefined) return;
-    const flag = replicas === undefined ? "--transfer-port" : "--replicas";
+    const [flag] = STATE_FLAGS.find(([, name]) => flags[name] !== undefined) ?? [];
+    if (flag === undefined) return;
     throw usageError(`${flag} has no effect without --state`, "add --state, or leave it out");
   }
   if (dataDir === undefined) {

@@ -39,6 +39,7 @@ export interface FrontFlags extends KeyFlags {
 export interface SidecarFlags extends FrontFlags {
   readonly upstream?: string;
   readonly allowBypass?: boolean;
+  readonly allowUncheckedProxy?: boolean;
   readonly memory?: MemoryKind;
   readonly keepMemory?: boolean;
   readonly advertise?: string;

@@ -88,6 +88,10 @@ function addNodeFlags(sidecar: Command): Command {
       parsePort,
     )
     .option(
+      "--allow-unchecked-proxy",
+      "with --state: accept a service whose proxy variables the sidecar cannot see",
+    )
+    .option(
       "--repeatable",
       "the service may get a POST again: it records operation ids, or has no effects but its state",
     )

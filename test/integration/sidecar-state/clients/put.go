@@ -1,4 +1,4 @@
-// Usage: put exact|usual URL NAME. Writes a row, and ignores a failure.
+// Usage: put exact|usual|joined URL NAME. Writes a row, and ignores a failure.
 package main
 
 import (
@@ -11,9 +11,13 @@ import (
 func main() {
 	name := url.PathEscape(os.Args[3])
 	if os.Args[1] == "exact" {
-		name = strings.ReplaceAll(name, "+", "%2B")
+		name = strings.ReplaceAll(url.QueryEscape(os.Args[3]), "+", "%20")
 	}
-	request, err := http.NewRequest("PUT", os.Args[2]+"/rows/"+name, strings.NewReader("value"))
+	row := os.Args[2] + "/rows/" + name
+	if os.Args[1] == "joined" {
+		row, _ = url.JoinPath(os.Args[2], "rows", os.Args[3])
+	}
+	request, err := http.NewRequest("PUT", row, strings.NewReader("value"))
 	if err != nil {
 		panic(err)
 	}
