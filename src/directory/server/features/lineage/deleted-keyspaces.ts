@@ -4,6 +4,7 @@
  */
 
 import { commandLine, optionText } from "../../../../common/base/text/command-line.ts";
+import { named, NAMED_MAX } from "../../../../common/base/text/named.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import type { ReportEpochsRequest } from "../../../../common/wire/rpcs/cluster/backups.ts";
@@ -15,7 +16,6 @@ import type { ShardState } from "../../../machine/shard/state.ts";
 import type { Finding } from "../../../health/problems.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Serving } from "../serving.ts";
-import { named, NAMED_MAX } from "../../../../common/base/text/named.ts";
 
 /** Makes a node a witness if it reports data of a later keyspace than the shard has. */
 export async function stopForLaterKeyspaces(

@@ -9,6 +9,7 @@ import { compareStrings } from "../../../../common/base/collections/ordered-map.
 import { ok } from "../../../../common/base/result.ts";
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { isTrialCluster } from "../../../../common/base/trial-cluster.ts";
+import { named } from "../../../../common/base/text/named.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
@@ -32,7 +33,6 @@ import { type Duty, shardLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runne
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { deletedKeyspaceFindings } from "./deleted-keyspaces.ts";
-import { named } from "../../../../common/base/text/named.ts";
 
 const PASS_ON_MS = 2_000;
 
