@@ -14,6 +14,10 @@ import { derivedId } from "./operation.ts";
 /** The name by which call-chain.ts finds a handler in a stack trace. */
 export const HANDLER_FRAME = "cadastreHandler";
 
+const OUT_OF_STEP =
+  "a write to this key and route has failed and another has taken its place, so a later run of " +
+  "the handler could make this one twice; give each of these writes an operationId";
+
 /** What a write sends, as digests. undefined: the body cannot be compared. */
 export interface Content {
   readonly body: string | undefined;
@@ -32,7 +36,9 @@ export interface Series {
   readonly freed: Freed[];
   /** In a repeat: resolves when the latest write has ended. */
   latest?: Promise<unknown>;
-  /** The error of a write whose number had another body in an earlier run. */
+  /** The numbers that other writes have taken from the failed writes that first had them. */
+  displaced?: Set<number>;
+  /** Why the numbers are out of step with those of another run. Further writes fail with it. */
   mismatch?: Error;
 }
 
@@ -173,6 +179,7 @@ export class RunningHandler {
     const content = ordinals.freed.length === 0 ? undefined : contentOf?.();
     const taken = takeFreed(ordinals, content);
     const ordinal = taken?.ordinal ?? ordinals.next++;
+    noteOrder(ordinals, taken, content);
     const free = (): void => void ordinals.freed.push(taken ?? { ordinal, content: contentOf?.() });
     const { bodyDigest, epochFloor, keyspace, operationAgeMs, operationId, route } = contexts[0];
     const keys = contexts.map(({ key }) => key);
@@ -199,6 +206,20 @@ export class RunningHandler {
 function takeFreed({ freed }: Series, content: Content | undefined): Freed | undefined {
   const same = freed.findLastIndex((one) => isSameContent(one.content, content));
   return freed.splice(same, 1)[0];
+}
+
+/**
+ * A write that has taken a failed one's number may change nothing, and then leaves no receipt to
+ * refuse a later run. That run would make the failed write beside its retry under a new number.
+ */
+function noteOrder(series: Series, taken: Freed | undefined, content: Content | undefined): void {
+  if (taken === undefined) {
+    if (series.displaced?.size) series.mismatch ??= new TypeError(OUT_OF_STEP);
+    return;
+  }
+  const isRetry = isSameContent(taken.content, content) && !isAmbiguous(taken.content, content);
+  if (isRetry) series.displaced?.delete(taken.ordinal);
+  else (series.displaced ??= new Set()).add(taken.ordinal);
 }
 
 function isSameContent(first: Content | undefined, again: Content | undefined): boolean {

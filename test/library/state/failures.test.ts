@@ -127,6 +127,25 @@ describe.each(Object.entries(FAILURES))("after a nested write whose handler %s",
   });
 });
 
+test("a retry after another write that has changed nothing does not take effect twice", async () => {
+  const world = await StateWorld.start("memory");
+  let hasFailed = false;
+  const inner = world.pathOf(async (context) => {
+    if (String(Reflect.get(context, "body")) === "check") return { status: 200 };
+    if (!hasFailed) return ((hasFailed = true), { status: 503 });
+    return await increment(context);
+  });
+  const path = world.pathOf(async () => {
+    const send = (body: string) =>
+      world.routes.request("other", { method: "POST", path: inner, body });
+    await send("add");
+    await send("check");
+    return { status: 503, body: await send("add").then(() => "sent", String) };
+  });
+  expect(await post(world, path)).toMatch(/^503 TypeError: .*give each of these writes an oper/);
+  expect(await world.rows("other")).toEqual({});
+});
+
 test("a nested write that states no origin, as those of 0.7.0, keeps its failure", async () => {
   const world = await StateWorld.start("memory");
   const path = failingOnce(world, 503);
