@@ -43,8 +43,8 @@ export class NodeFronts {
   }
 
   proxy(options: ProxyOptions): ProxyListener {
-    const service = upstreamService(options, this.#parts.life.ranges.caches);
-    return proxyListener(this.#open(options, service), this.#onAttach);
+    checkProxyMemory(options.memory);
+    return proxyListener(this.#open(options, upstreamService(options)), this.#onAttach);
   }
 
   /** The cluster has put another process in this one's place, which may read keys elsewhere. */
@@ -112,6 +112,15 @@ export class NodeFronts {
     this.#reporters.set(keyspace, reporter);
     return reporter;
   }
+}
+
+/** A handler in another process can fill its cache at any time after its request was cut. */
+function checkProxyMemory(memory: unknown): void {
+  if (memory === "keep") return;
+  throw new TypeError(
+    'node.proxy cannot empty its service\'s cache; give memory: "keep" if the service caches ' +
+      "nothing that changes, or else run it behind `cadastre sidecar`",
+  );
 }
 
 /** A key may leave, change elsewhere and come back, and we cannot see what is cached (law 55). */

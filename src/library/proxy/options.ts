@@ -45,7 +45,9 @@ export interface MiddlewareOptions extends ShardingOptions {
 }
 
 /** The options of `node.proxy`. */
-export interface ProxyOptions extends MiddlewareOptions {
+export interface ProxyOptions extends ShardingOptions {
+  /** States that the service caches nothing that can go stale. One that does needs a sidecar. */
+  readonly memory: "keep";
   /** The service, as `host:port`. It speaks plain HTTP/1.x. */
   readonly upstream: string;
   /** Callers get status 403 for this path and those under it, however they spell it. */

@@ -5,7 +5,6 @@
 import type { Link } from "../../../common/base/collections/linked-list.ts";
 import { isAddress } from "../../request/claim.ts";
 import { endpointOf } from "../../http-client/endpoint.ts";
-import type { Caches } from "../../node/ranges/caches.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
 import type { Call } from "../caller/call.ts";
 import { type AddedHeaders, contextHeaders, requestHeaders } from "../headers.ts";
@@ -41,10 +40,7 @@ export type StartRequest = (
   send: (request: ServiceRequest, added: AddedHeaders) => void,
 ) => ServiceRequest | undefined;
 
-export function upstreamService(
-  options: ProxyOptions & { [OWN_SERVICE]?: Service },
-  caches: Caches,
-): Service {
+export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Service }): Service {
   const { upstream, [OWN_SERVICE]: own } = options;
   if (own !== undefined) return own;
   if (!isAddress(upstream) || !URL.canParse(`http://${upstream}`)) {
@@ -52,14 +48,7 @@ export function upstreamService(
       `upstream is ${JSON.stringify(upstream)}; give host:port, as in 127.0.0.1:3000`,
     );
   }
-  const send = upstreamSender(options, (call, given, sendNow) => {
-    const context = given.admitted?.contexts[0];
-    const onHandlerEnd = context && caches.watchHandler(context.keyspace, context.position);
-    if (onHandlerEnd === undefined) return undefined;
-    const request = new CachingRequest(call, given, onHandlerEnd);
-    sendNow(request, {});
-    return request;
-  });
+  const send = upstreamSender(options);
   return { canTake: () => true, send: (call, given) => send(upstream, call, given) };
 }
 
@@ -102,20 +91,5 @@ export class ServiceRequest extends HttpUpstreamRequest {
   protected override end(): void {
     super.end();
     this.link?.remove();
-  }
-}
-
-/** Only a whole response shows that the handler has ended. After a cut it may still fill a cache. */
-class CachingRequest extends ServiceRequest {
-  readonly #onHandlerEnd: () => void;
-
-  constructor(call: Call, options: HttpUpstreamOptions, onHandlerEnd: () => void) {
-    super(call, options);
-    this.#onHandlerEnd = onHandlerEnd;
-  }
-
-  override onEnd(last: Buffer | undefined, rawTrailers: readonly string[]): void {
-    this.#onHandlerEnd();
-    super.onEnd(last, rawTrailers);
   }
 }

@@ -1,12 +1,11 @@
 // An application behind the middleware with a write-through cache of one counter.
-import type { IncomingMessage, ServerResponse } from "node:http";
 import { expect, test } from "vitest";
 import type { MiddlewareOptions, StorageNode } from "../../../../src/index.ts";
 import { listen, OPTIONS, realWorld, send } from "./fleet.ts";
 
 const POST = { method: "POST" };
 
-async function counters(kind = "middleware") {
+async function counters() {
   const world = await realWorld();
   const database = { count: 0 };
   const start = async (id: string) => {
@@ -20,29 +19,22 @@ async function counters(kind = "middleware") {
       if (state.failures-- > 0) throw new Error("cannot drop");
       for (const key of cache.keys()) if (!node.owns("kv", key)) cache.delete(key);
     });
-    const handle = async (request: IncomingMessage, response: ServerResponse) => {
-      const count = cache.get("apple") ?? database.count;
-      if (request.method === "POST") {
-        database.count = count + 1;
-        cache.set("apple", database.count);
-      } else if (request.url?.endsWith("?slow") === true && id === "a") {
-        state.isReading = true;
-        await state.slowRead.promise;
-        cache.set("apple", count);
-        state.isReading = false;
-      }
-      response.end();
-    };
-    if (kind === "proxy") {
-      const { address: upstream, server } = await listen();
-      server.on("request", (request, response) => void handle(request, response));
-      port.server.on("request", node.proxy({ ...OPTIONS, upstream, memory: "lazy" }));
-    } else {
-      const sharded = node.middleware({ ...OPTIONS, memory: "lazy" });
-      port.server.on("request", (request, response) =>
-        sharded(request, response, () => handle(request, response)),
-      );
-    }
+    const sharded = node.middleware({ ...OPTIONS, memory: "lazy" });
+    port.server.on("request", (request, response) =>
+      sharded(request, response, async () => {
+        const count = cache.get("apple") ?? database.count;
+        if (request.method === "POST") {
+          database.count = count + 1;
+          cache.set("apple", database.count);
+        } else if (request.url?.endsWith("?slow") === true && id === "a") {
+          state.isReading = true;
+          await state.slowRead.promise;
+          cache.set("apple", count);
+          state.isReading = false;
+        }
+        response.end();
+      }),
+    );
     return { ...port, node, state, warnings };
   };
   const a = await start("a");
@@ -66,7 +58,9 @@ test.each([
   const node = await (await realWorld()).join("a");
   const options = { ...OPTIONS, memory } as MiddlewareOptions;
   expect(() => node.middleware(options)).toThrow(remedy);
-  expect(() => node.proxy({ ...options, upstream: "127.0.0.1:1" })).toThrow(remedy);
+  expect(() => node.proxy({ ...options, upstream: "127.0.0.1:1" } as never)).toThrow(
+    /give memory: "keep" .* or else run it behind `cadastre sidecar`/,
+  );
   expect(() => node.fastifyPlugin(options)).toThrow(remedy);
 });
 
@@ -90,14 +84,10 @@ test("a key that comes back is not served once the lost listener is gone", async
   expect(a.warnings.at(-1)).toContain("no lost listener any more");
 });
 
-test.each([
-  ["before", "middleware"],
-  ["after", "middleware"],
-  ["before", "proxy"],
-])(
-  "a read that fills the cache late, %s its key comes back, loses no write behind a %s",
-  async (when, kind) => {
-    const { a, add, b, database, moveTo, world } = await counters(kind);
+test.each(["before", "after"])(
+  "a read that fills the cache late, %s its key comes back, loses no write",
+  async (when) => {
+    const { a, add, b, database, moveTo, world } = await counters();
     const fill = async () => {
       a.state.slowRead.resolve();
       await world.until(() => !a.state.isReading);
