@@ -69,7 +69,7 @@ const cadastre = (await load("cadastre")).connect(endpoints);
 const keyspaces = /^0\.[0-6]\./.test(require("./package.json").version) ? undefined : "all";
 const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, keyspaces, dataDir, mover });
 node.on("warning", ({ message }) => process.stderr.write(`${message}\n`));
-const listener = node.http(handler);
+const listener = node.http(handler, { repeatable: databaseUrl !== undefined });
 // Releases up to 0.6.0 have no alarms.
 if (mover && process.env.COUNTERS_KEEP_ALARMS === undefined) node.alarm?.(onAlarm);
 
