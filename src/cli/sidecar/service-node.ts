@@ -227,7 +227,11 @@ export class ServiceNode implements Backend {
     const log = new LogLimit(logger, systemClock);
     const problem = "the service wrote to a cadastre-state URL after its response, without effect";
     const onLateWrite = (): void => log.warn("lateStateWrite", "", { problem });
-    const diversion = (): Error | undefined => this.#proxyCheck.error(this.#upstream.address);
+    const diversion = (): Error | undefined => {
+      const error = this.#proxyCheck.error(this.#upstream.address);
+      if (error !== undefined) this.#fail(error);
+      return error;
+    };
     const folder = defined(dataDir, "a sidecar with state has a directory");
     return KeptState.open(folder, { onLateWrite, diversion });
   }

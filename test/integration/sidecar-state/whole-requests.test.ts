@@ -108,7 +108,7 @@ test("a write after the response has begun voids the commit, or breaks the strea
 test("an ambiguous name, and a call that is not HTTP, void the request", async () => {
   const { ask } = await startScripted();
   const rest = " HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
-  const targets = ["/a+b", "/a&b", "/a&", "/a#b", "?after=a+b", "?prefix=a&prefix=b", "&call="];
+  const targets = ["/a+b", "/a&b", "/a&", "/a#b", "?prefix=a&prefix=b", "&call="];
   const calls = [
     ...targets.map((target) => [`GET URL/rows${target}${rest}`]),
     [`PUT PATHrows/a?call=${rest}`],
@@ -139,6 +139,7 @@ test("an ambiguous name, and a call that is not HTTP, void the request", async (
   const listings = [
     "URL/rows?prefix=a%2B&limit=1",
     "URL/rows&prefix=a%2B",
+    "URL/rows&after=a+b&prefix=a%2B",
     "PATH?after=a&call=%2Frows%3Fprefix%3Da%2B",
     "PATH?prefix=a%2B",
   ];
@@ -204,7 +205,8 @@ test("a service that has written its title over its environment counts as unseen
   const script = `$0 = "server"; $| = 1; $port = IO::Socket::INET->new(LocalAddr => "${address}",
     Listen => 1); print "up\\n"; sleep`;
   await startProgram("perl", ["-MIO::Socket::INET", "-e", script]).says("up");
-  const errorFor = (isChild: boolean) => new ProxyCheck({ env: {}, isChild }).error(address);
+  const errorFor = (allowUncheckedProxy: boolean) =>
+    new ProxyCheck({ env: {}, isChild: true, allowUncheckedProxy }).error(address);
   expect(errorFor(false)?.message).toContain("cannot see the service's variables");
   expect(errorFor(true)).toBeUndefined();
 });

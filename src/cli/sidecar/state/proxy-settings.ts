@@ -70,7 +70,7 @@ export class ProxyCheck {
     const sockets = this.#hasProc ? listenersOn(port) : undefined;
     if (sockets === undefined) {
       this.#isFinal = true;
-      return this.#errorIfUnseen(isChild);
+      return isChild ? this.#errorOfAssumed() : this.#errorIfUnseen();
     }
     if (sockets.size === 0) return undefined;
     const holdsPort = PROCESSES.holdersOf(port);
@@ -83,21 +83,23 @@ export class ProxyCheck {
     const hasEnded = sockets.isDisjointFrom(listenersOn(port) ?? sockets);
     if (hasEnded || (isChild && this.#checked.length > 0)) return undefined;
     this.#isFinal = true;
-    // Even a child may have another environment then, as after `docker run` or `sudo`.
-    return this.#errorIfUnseen(false);
+    return this.#errorIfUnseen();
   }
 
   #errorOf(pid: number): Error | undefined {
     const words = PROCESSES.environments()(pid);
-    if (isOverwritten(words)) return this.#errorIfUnseen(this.#options.isChild);
+    if (isOverwritten(words)) return this.#errorIfUnseen();
     const commandLine = textOf(`/proc/${pid}/cmdline`).replaceAll("\0", " ");
     return errorFor(toEnvironment(words), commandLine, "the service");
   }
 
-  #errorIfUnseen(isInherited: boolean): Error | undefined {
-    const { allowUncheckedProxy, env } = this.#options;
-    if (isInherited || allowUncheckedProxy === true)
-      return errorFor(env, "", "the service and the sidecar");
+  #errorOfAssumed(): Error | undefined {
+    return errorFor(this.#options.env, "", "the service and the sidecar");
+  }
+
+  /** Even a child may have variables of its own, from a script or from `docker run`. */
+  #errorIfUnseen(): Error | undefined {
+    if (this.#options.allowUncheckedProxy === true) return this.#errorOfAssumed();
     return usageError(
       "the sidecar cannot see the service's variables, and an HTTP proxy in them would take " +
         "the calls to its state URL",

@@ -1,7 +1,7 @@
 /**
- * The calls that a service can make to its state URL. The URL ends inside a query, so that no client
- * resolves `a/../b` in what the service appends. A name that two HTTP clients could mean differently
- * is refused, because it would silently read or write another row (decision 0148).
+ * The calls that a service can make to its state URL. The URL ends inside a query, so no client
+ * resolves `a/../b` in what the service appends. A name that two HTTP clients could mean
+ * differently is refused, because it would silently read or write another row (decision 0148).
  */
 
 import { bytesToUtf8 } from "../../../common/base/bytes.ts";
@@ -64,8 +64,7 @@ export function write(state: KeyState, method: string, target: string, body: Buf
 
 function queryIn(target: string): URLSearchParams {
   if (!target.startsWith(QUERY_START)) throw new CallError(400, IN_PATH);
-  // A plus may mean a space, and most clients end a URL at "#".
-  refuseRaw(target, /[+#]/);
+  refuseRaw(target, /#/);
   if (/[^!-~]/.test(target)) throw badEscape();
   try {
     // URLSearchParams would replace what is not UTF-8.
@@ -76,8 +75,9 @@ function queryIn(target: string): URLSearchParams {
   return new URLSearchParams(target.slice(QUERY_START.length));
 }
 
+/** A plus may mean either a space or itself here. In a listing's parameters it is a space. */
 function rowIn(call: string, target: string): string {
-  refuseRaw(target, /&/);
+  refuseRaw(target, /[+&]/);
   return call.slice(ROW_PATH.length);
 }
 
