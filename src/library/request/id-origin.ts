@@ -38,14 +38,6 @@ export function idOriginOf(
   return caller.startsWith(OUTSIDE) ? digestOf(caller) : (parentIn(caller) ?? A_PROGRAM);
 }
 
-/**
- * For a nested write that may be another one's retry. Its result then matches no write of a later
- * run, which is refused, because it cannot know whether that result is its own.
- */
-export function ambiguousOrigin(origin: string): string {
-  return digestOf(`ambiguous ${origin}`);
-}
-
 /** The caller to record for a program's request. `credentials` is their digest. */
 export function programCaller(
   { idOrigin, operationId = "" }: Partial<Pick<CheckedClaim, "idOrigin" | "operationId">>,

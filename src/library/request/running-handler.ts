@@ -14,9 +14,10 @@ import { derivedId } from "./operation.ts";
 /** The name by which call-chain.ts finds a handler in a stack trace. */
 export const HANDLER_FRAME = "cadastreHandler";
 
-const OUT_OF_STEP =
-  "a write to this key and route has failed and another has taken its place, so a later run of " +
-  "the handler could make this one twice; give each of these writes an operationId";
+const NOT_A_RETRY =
+  "a write to this key and route has failed, and another run of the handler could not tell " +
+  "whether this one is its retry; repeat it with the same body and headers, or give each write " +
+  "an operationId";
 
 /** What a write sends, as digests. undefined: the body cannot be compared. */
 export interface Content {
@@ -24,7 +25,7 @@ export interface Content {
   readonly headers: string;
 }
 
-/** A number that a failed write has given back, and the first write that had it. */
+/** A number that a failed write has given back, and what that write sent. */
 interface Freed {
   readonly ordinal: number;
   readonly content: Content | undefined;
@@ -36,9 +37,7 @@ export interface Series {
   readonly freed: Freed[];
   /** In a repeat: resolves when the latest write has ended. */
   latest?: Promise<unknown>;
-  /** The numbers that other writes have taken from the failed writes that first had them. */
-  displaced?: Set<number>;
-  /** Why the numbers are out of step with those of another run. Further writes fail with it. */
+  /** Why the numbers may be out of step with those of another run. Further writes fail with it. */
   mismatch?: Error;
 }
 
@@ -61,8 +60,6 @@ export interface NestedWrite {
   /** The age of the handler's own operation. undefined: that is no repeat. */
   readonly operationAgeMs: number | undefined;
   readonly series: Series;
-  /** It has taken the id of a failed write, and may be either its retry or another write. */
-  readonly isAmbiguous: boolean;
   /** Call it if the write has certainly not run. The handler's next try then gets the same id. */
   withdraw(): void;
   /**
@@ -176,10 +173,8 @@ export class RunningHandler {
     const byTarget = step?.ordinals ?? this.#ordinals;
     const ordinals = byTarget.get(target) ?? { next: 0, freed: [] };
     byTarget.set(target, ordinals);
-    const content = ordinals.freed.length === 0 ? undefined : contentOf?.();
-    const taken = takeFreed(ordinals, content);
+    const taken = takeFreed(ordinals, contentOf);
     const ordinal = taken?.ordinal ?? ordinals.next++;
-    noteOrder(ordinals, taken, content);
     const free = (): void => void ordinals.freed.push(taken ?? { ordinal, content: contentOf?.() });
     const { bodyDigest, epochFloor, keyspace, operationAgeMs, operationId, route } = contexts[0];
     const keys = contexts.map(({ key }) => key);
@@ -189,7 +184,6 @@ export class RunningHandler {
       operationId: derivedId(JSON.stringify([parent, step?.name, target, ordinal])),
       operationAgeMs,
       series: ordinals,
-      isAmbiguous: isAmbiguous(taken?.content, content),
       withdraw: () => {
         this.writeCount--;
         free();
@@ -200,37 +194,19 @@ export class RunningHandler {
 }
 
 /**
- * The next write takes a free number even if it differs, because it may be a retry with a new
- * timestamp. A later run is then refused at that number, and makes no write twice.
+ * Only its own retry takes a failed write's number. A write that differs may be that retry with a
+ * new timestamp, or the next write. Under either number, another run could make it a second time.
  */
-function takeFreed({ freed }: Series, content: Content | undefined): Freed | undefined {
-  const same = freed.findLastIndex((one) => isSameContent(one.content, content));
-  return freed.splice(same, 1)[0];
-}
-
-/**
- * A write that has taken a failed one's number may change nothing, and then leaves no receipt to
- * refuse a later run. That run would make the failed write beside its retry under a new number.
- */
-function noteOrder(series: Series, taken: Freed | undefined, content: Content | undefined): void {
-  if (taken === undefined) {
-    if (series.displaced?.size) series.mismatch ??= new TypeError(OUT_OF_STEP);
-    return;
-  }
-  const isRetry = isSameContent(taken.content, content) && !isAmbiguous(taken.content, content);
-  if (isRetry) series.displaced?.delete(taken.ordinal);
-  else (series.displaced ??= new Set()).add(taken.ordinal);
-}
-
-function isSameContent(first: Content | undefined, again: Content | undefined): boolean {
-  return first?.body === again?.body && first?.headers === again?.headers;
-}
-
-/** Whether two writes differ in a way that their owner cannot see, as it compares only bodies. */
-function isAmbiguous(first: Content | undefined, again: Content | undefined): boolean {
-  if (first === undefined || again === undefined) return false;
-  if (first.body === undefined || again.body === undefined) return true;
-  return first.body === again.body && first.headers !== again.headers;
+function takeFreed(series: Series, contentOf: (() => Content) | undefined): Freed | undefined {
+  const { freed } = series;
+  if (freed.length === 0 || contentOf === undefined) return freed.pop();
+  const { body, headers } = contentOf();
+  const at = freed.findIndex(
+    ({ content }) => content?.body === body && content?.headers === headers,
+  );
+  if (at !== -1 && body !== undefined) return freed.splice(at, 1)[0];
+  series.mismatch ??= new TypeError(NOT_A_RETRY);
+  return undefined;
 }
 
 async function runInFrame<T>(running: RunningHandler, handler: () => T | Promise<T>): Promise<T> {

@@ -29,8 +29,6 @@ export interface Naming {
   readonly run: <T>(start: () => Promise<T>) => Promise<T>;
   /** Set for a nested write. Call it if the owner has answered that the id is still free. */
   readonly reuseId?: () => void;
-  /** See `NestedWrite.isAmbiguous`. */
-  readonly isAmbiguous?: boolean;
 }
 
 export class OperationIds {
@@ -75,7 +73,7 @@ export class OperationIds {
   ): Naming | undefined {
     const write = parent?.startWrite(target, contentOf);
     if (write === undefined) return undefined;
-    const { isAmbiguous, operationAgeMs = 0, series } = write;
+    const { operationAgeMs = 0, series } = write;
     const operationId = this.#aged({ clientId: write.operationId, sequence: 0 }, operationAgeMs);
     const onFailure = (error: unknown): never => {
       // In a repeat the outcome is always unknown, so the call's own attempts decide.
@@ -103,7 +101,7 @@ export class OperationIds {
       return await send(start, earlier).finally(resolve);
     };
     const reuseId = (): void => write.reuseId();
-    return { operationId, isFirstTry: operationAgeMs === 0, run, reuseId, isAmbiguous };
+    return { operationId, isFirstTry: operationAgeMs === 0, run, reuseId };
   }
 
   /** Our own repeats must go on counting from the stated age. */

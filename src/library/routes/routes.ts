@@ -26,7 +26,7 @@ import type {
 import type { Signal } from "../client/signals.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "../request/claim.ts";
-import { ambiguousOrigin, idOriginOf } from "../request/id-origin.ts";
+import { idOriginOf } from "../request/id-origin.ts";
 import { checkLimits } from "../request/errors.ts";
 import type { Host } from "../host/host.ts";
 import { hasTls, withoutScheme } from "../request/address.ts";
@@ -405,12 +405,11 @@ function isUncommitted({ headers }: Response | RoutedResponse): boolean {
 
 function originOf(
   given: SendOptions["operationId"],
-  { isAmbiguous, operationId }: Naming,
+  { operationId }: Naming,
   parent: RunningHandler | undefined,
 ): string | undefined {
   if (typeof given === "object") return ID_ORIGINS.get(given);
-  const plain = idOriginOf(given, parent);
-  const origin = plain && isAmbiguous === true ? ambiguousOrigin(plain) : plain;
+  const origin = idOriginOf(given, parent);
   if (origin !== undefined) ID_ORIGINS.set(operationId, origin);
   return origin;
 }

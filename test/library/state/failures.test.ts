@@ -106,43 +106,34 @@ describe.each(Object.entries(FAILURES))("after a nested write whose handler %s",
     expect(await nested(fail, retry)).toEqual({ status: "200", bodies: ["A"] });
   });
 
-  test("a retry that counts its attempts makes the next run fail too", async () => {
-    const both = [() => ({ body: "try 1" }), () => ({ body: "try 2" })];
-    expect(await nested(fail, ...both)).toEqual({ status: "500", bodies: ["try 2"] });
-  });
-
   test("writes with ids of their own are both completed by the next run", async () => {
     const both = ["A", "B"].map((body) => () => ({ body, operationId: `op-${body}` }));
     expect(await nested(fail, ...both)).toEqual({ status: "200", bodies: ["B", "A"] });
   });
 
-  test("a retry with a new timestamp makes the next run fail, and not write again", async () => {
-    const stamped = (run: number) => ({ body: `at ${run}` });
-    expect(await nested(fail, stamped)).toEqual({ status: "500", bodies: ["at 11"] });
-  });
-
-  test("a write with only other headers is not taken for it by the next run", async () => {
-    const both = ["a", "b"].map((to) => () => ({ body: "A", headers: { "x-to": to } }));
-    expect(await nested(fail, ...both)).toEqual({ status: "500", bodies: ["A"] });
+  test.each([
+    ["another body", { body: "B" }],
+    ["other headers", { body: "A", headers: { "x-to": "b" } }],
+  ])("a write with %s fails the run, and the next run makes each once", async (_, second) => {
+    const both = [() => ({ body: "A" }), () => second];
+    expect(await nested(fail, ...both)).toEqual({ status: "200", bodies: ["A", second.body] });
   });
 });
 
-test("a retry after another write that has changed nothing does not take effect twice", async () => {
+test("no write takes the number of another that has failed, or comes after one that tried", async () => {
   const world = await StateWorld.start("memory");
-  let hasFailed = false;
-  const inner = world.pathOf(async (context) => {
-    if (String(Reflect.get(context, "body")) === "check") return { status: 200 };
-    if (!hasFailed) return ((hasFailed = true), { status: 503 });
-    return await increment(context);
-  });
+  const inner = world.pathOf(async (context) =>
+    String(Reflect.get(context, "body")) === "check" ? { status: 503 } : await increment(context),
+  );
   const path = world.pathOf(async () => {
-    const send = (body: string) =>
-      world.routes.request("other", { method: "POST", path: inner, body });
-    await send("add");
-    await send("check");
-    return { status: 503, body: await send("add").then(() => "sent", String) };
+    const outcomes: string[] = [];
+    for (const body of ["check", "add", "check", "add"]) {
+      const sent = world.routes.request("other", { method: "POST", path: inner, body });
+      outcomes.push(await sent.then(({ status }) => String(status), String));
+    }
+    return { body: outcomes.join("\n") };
   });
-  expect(await post(world, path)).toMatch(/^503 TypeError: .*give each of these writes an oper/);
+  expect(await post(world, path)).toMatch(/^200 503(\nTypeError: .*an operationId){3}$/);
   expect(await world.rows("other")).toEqual({});
 });
 
