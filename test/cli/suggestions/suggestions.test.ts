@@ -32,6 +32,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   dev: "integration/cli/dev",
   "dev restart": "integration/cli/dev-cluster",
   "serve --insecure": "integration/security/three-machines",
+  sidecar: "integration/sidecar-memory/rows",
   // Its message adds the flag --overrule for each node.
   "backup resume": "directory/server/lineage/deleted-keyspaces",
 };
