@@ -22,18 +22,3 @@ export function verdictOf(
     return "noLeader";
   return problems.some(({ severity }) => severity !== "notice") ? "degraded" : "healthy";
 }
-
-/** A node that is down is only a notice, but it is the likely cause of these. */
-const EFFECTS_OF_NODES = new Set(["rangesUnowned", "writesRefused", "copiesMissing", "moveStuck"]);
-
-/** The cause for a headline, from a list that has causes first. A healthy cluster has none. */
-export function leadingCause(
-  problems: readonly Readonly<Record<"kind" | "severity" | "summary", string>>[],
-): string | undefined {
-  const first = problems.find(({ severity }) => severity !== "notice");
-  if (first === undefined) return undefined;
-  const down = EFFECTS_OF_NODES.has(first.kind) && problems.find(({ kind }) => kind === "nodeDown");
-  const { kind, summary } = down || first;
-  const moreCount = problems.filter((one) => one.kind === kind).length - 1;
-  return moreCount === 0 ? summary : `${summary} (and ${moreCount} more)`;
-}

@@ -179,6 +179,7 @@ export interface ListedProblem {
   readonly severity: "critical" | "warning" | "notice";
   readonly subject: string;
   readonly keyspaces: readonly string[];
+  readonly count: string;
   readonly summary: string;
   readonly cause: string;
   readonly remedy: string;

@@ -4,9 +4,9 @@
  */
 
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
-import { leadingCause } from "../../common/base/verdict.ts";
 import { faultIn } from "../../common/base/text/faults.ts";
 import type { Problem } from "../../common/wire/api.ts";
+import { harmRank, isGroupDown } from "./harm.ts";
 import { NODE_WORDS, type NodeProblem } from "./words/nodes.ts";
 import { NOTICE_WORDS, type Notice } from "./words/notices.ts";
 import type { Facts, Words } from "./words/phrases.ts";
@@ -83,15 +83,9 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
 /** Further problems of a kind go to the end, so that a list that is cut short has every kind. */
 const LEADING_PER_KIND = 5;
 
-/** These decide the verdict, so they are listed even before their causes. */
-const OUTAGES: ReadonlySet<string> = new Set<ProblemKind>([
-  "noQuorum",
-  "noLeader",
-  "clusterTooOld",
-]);
-
+/** A lost quorum or leader is listed even before its causes. */
 export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: readonly T[]): T[] {
-  const tier = ({ kind }: T): number => (OUTAGES.has(kind) ? 0 : 1);
+  const tier = (problem: T): number => (isGroupDown(problem) ? 0 : 1);
   const all = problems.toSorted(
     (a, b) => tier(a) - tier(b) || causesFirst(a, b) || compareStrings(a.subject, b.subject),
   );
@@ -99,11 +93,33 @@ export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: r
   return [...all.filter(leads), ...all.filter((one, at) => !leads(one, at))];
 }
 
-/** A headline already says that a quorum or a leader is lost, so it goes on with the cause. */
-export function headlineCause(
-  problems: readonly Readonly<Record<"kind" | "severity" | "summary", string>>[],
-): string | undefined {
-  return leadingCause(problems.toSorted(causesFirst));
+interface Headed extends Readonly<Record<"kind" | "severity" | "summary", string>> {
+  readonly count: number | string;
+}
+
+/** What a headline says after the verdict: the worst problem. A healthy cluster has none. */
+export function headlineCause(problems: readonly Headed[]): string | undefined {
+  const faults = problems.filter(({ severity }) => severity !== "notice");
+  const [worst] = faults.toSorted(worstFirst);
+  if (worst === undefined) return undefined;
+  // The verdict itself says that a quorum or a leader is lost, so the servers' fault follows it.
+  const causes = isGroupDown(worst) ? faults.filter(isOfOneServer) : [];
+  const { kind, summary } = causes.toSorted(worstFirst)[0] ?? worst;
+  const moreCount = faults.filter((one) => one.kind === kind).length - 1;
+  return moreCount === 0 ? summary : `${summary} (and ${moreCount} more)`;
+}
+
+function worstFirst(a: Headed, b: Headed): number {
+  return (
+    Number(b.severity === "critical") - Number(a.severity === "critical") ||
+    harmRank(a.kind) - harmRank(b.kind) ||
+    causesFirst(a, b) ||
+    Number(b.count) - Number(a.count)
+  );
+}
+
+function isOfOneServer({ kind, severity }: Headed): boolean {
+  return Object.hasOwn(SERVER_WORDS, kind) && severity === "warning";
 }
 
 function causesFirst(a: Pick<Problem, "kind">, b: Pick<Problem, "kind">): number {
