@@ -39,6 +39,7 @@ const STORE_NAMES: ReadonlySet<string> = new Set([
   "raft",
   "raft.initialised",
   "acknowledged",
+  "peers-acknowledged",
   "snapshots",
   "disowned",
   "servers",

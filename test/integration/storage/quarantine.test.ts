@@ -152,6 +152,27 @@ test("a data directory that was put back as a whole is disowned by those who saw
   expect(await waitForReason(3, "disowned")).toMatch(/saw this server acknowledge/);
 });
 
+test("an old image is disowned by peers that have restarted since they saw more", async () => {
+  cluster = await RealCluster.start(3);
+  await cluster.kill(3);
+  const dir = cluster.dataDir(3);
+  cpSync(dir, `${dir}-image`, { recursive: true });
+  await cluster.startServer(3);
+  // With server 2 away, the change needs the acknowledgements of server 3.
+  await cluster.kill(2);
+  await cluster.waitReady([1, 3]);
+  await change();
+  await cluster.kill(3);
+  await cluster.terminate(1);
+  rmSync(dir, { recursive: true });
+  cpSync(`${dir}-image`, dir, { recursive: true });
+  for (const id of [1, 3]) await cluster.startServer(id);
+  expect(await waitForReason(3, "disowned")).toMatch(/server 1 saw this server acknowledge/);
+  await cluster.startServer(2);
+  await cluster.waitReady([1, 2]);
+  await change();
+});
+
 test("a server that lost its data directory is kept out under its old id, also by peers that restarted", async () => {
   cluster = await RealCluster.start(3);
   await change();

@@ -180,6 +180,7 @@ export class PeerMeetings {
   }
 
   #seenOf(one: Meeter, peer: ServerId): SeenByGroup {
+    if (one.standing.seenOf !== undefined) return one.standing.seenOf(peer);
     const byPeer = this.#seen.get(one) ?? new Map<ServerId, SeenByGroup>();
     this.#seen.set(one, byPeer);
     let seen = byPeer.get(peer);

@@ -22,6 +22,7 @@ import {
 } from "../../../src/directory/server/process/server-core.ts";
 import { ServerListFile } from "../../../src/directory/server/process/server-list-file.ts";
 import { NOT_LEADER } from "../../../src/directory/server/peers/dispatcher.ts";
+import { PeerAcknowledgements } from "../../../src/directory/server/process/peer-acknowledgements.ts";
 import { standingOf } from "../../../src/directory/server/process/serving.ts";
 import { isDistrust, StorageError } from "../../../src/common/disk/errors.ts";
 import type { ServingProcess } from "../../kit/faults/faulty-channels.ts";
@@ -66,6 +67,14 @@ export interface SimServersOptions {
   readonly onJointBegun: (server: SimServer, group: GroupId) => void;
   readonly onSnapshot: (server: SimServer, origin: SnapshotOrigin) => void;
   readonly onBug: (error: unknown) => void;
+}
+
+/** What a process has read from its data directory. */
+interface Started {
+  readonly config: ServerConfig;
+  readonly opened: SimDataStore;
+  readonly peers: PeerList;
+  readonly seenOf: PeerAcknowledgements["of"];
 }
 
 export class SimServers {
@@ -224,7 +233,26 @@ export class SimServers {
       onChange: () => network.peersChanged(id),
     });
     await peers.follow(new ServerListFile(opened.files, this.#logger(server)));
-    this.#serveGroups(server, clock, { config, opened, peers });
+    const seenOf = await this.#recall(server, clock, { opened, peers });
+    this.#serveGroups(server, clock, { config, opened, peers, seenOf });
+  }
+
+  /** What its earlier processes have heard makes this one a witness too. */
+  async #recall(
+    server: SimServer,
+    clock: ProcessClock,
+    { opened, peers: { servers } }: Pick<Started, "opened" | "peers">,
+  ): Promise<Started["seenOf"]> {
+    const acknowledgements = await PeerAcknowledgements.open({
+      files: opened.files,
+      storeUuid: opened.identity.storeUuid,
+      isRemoved: (peer) => servers.isRemoved(peer),
+      timers: clock,
+      logger: this.#logger(server),
+    });
+    for (const peer of servers.others)
+      this.#options.stores.onRecalled(server.id, peer, acknowledgements.of(peer).all);
+    return (peer) => acknowledgements.of(peer);
   }
 
   /** What a restart finds is what was written, but for what has befallen the store. */
@@ -247,19 +275,8 @@ export class SimServers {
     trace.say(`server ${id} has opened its store, ${lostSteps} steps lost`);
   }
 
-  #serveGroups(
-    server: SimServer,
-    clock: ProcessClock,
-    {
-      config,
-      opened,
-      peers,
-    }: {
-      readonly config: ServerConfig;
-      readonly opened: SimDataStore;
-      readonly peers: PeerList;
-    },
-  ): void {
+  #serveGroups(server: SimServer, clock: ProcessClock, started: Started): void {
+    const { config, opened, peers, seenOf } = started;
     const { id, model } = server;
     const { network, snapshots, stores, shape, trace } = this.#options;
     const hosted: { core: ServerCore | undefined } = { core: undefined };
@@ -272,7 +289,7 @@ export class SimServers {
       logger: this.#logger(server),
       core: () => hosted.core,
     });
-    const standing = standingOf(opened, participation, servers);
+    const standing = { ...standingOf(opened, participation, servers), seenOf };
     // A new store in the place of a lost one is another one, and whoever knew the first says so.
     const isHidden = stores.isFallen(id) && opened.isAdmitted;
     if (isHidden && !this.#findWitnesses(server, opened)) return;

@@ -57,6 +57,8 @@ export interface Standing {
    * is remembered; perhaps never.
    */
   readonly remember: (peer: ServerId, storeUuid: string) => Promise<void>;
+  /** What the peer was seen to acknowledge, also by earlier processes. Absent: nothing is kept. */
+  readonly seenOf?: (peer: ServerId) => SeenByGroup;
   /** What each group's log was when this process opened it. */
   readonly opened: ReadonlyMap<GroupId, OpenedLog>;
   /** A peer has durably remembered this server's store. Called at every new stream. */
@@ -105,6 +107,12 @@ const NOTHING = 0 as LogIndex;
 /** The most that one peer was seen to acknowledge, by group. */
 export class SeenByGroup {
   readonly #seen = new Map<GroupId, SeenAcknowledged>();
+  readonly #onChange: (() => void) | undefined;
+
+  constructor(earlier: readonly SeenAcknowledged[] = [], onChange?: () => void) {
+    for (const one of earlier) this.#seen.set(one.group, one);
+    this.#onChange = onChange;
+  }
 
   get all(): readonly SeenAcknowledged[] {
     return [...this.#seen.values()];
@@ -122,12 +130,14 @@ export class SeenByGroup {
     const before = this.#seen.get(one.group);
     if (before === undefined || one.term > before.term) {
       this.#seen.set(one.group, one);
+      this.#onChange?.();
       return;
     }
     const isNews = one.index > before.index || (one.voted && !before.voted);
     if (one.term < before.term || !isNews) return;
     const index = Math.max(one.index, before.index) as LogIndex;
     this.#seen.set(one.group, { ...one, index, voted: one.voted || before.voted });
+    this.#onChange?.();
   }
 }
 

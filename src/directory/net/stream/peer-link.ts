@@ -57,7 +57,7 @@ export class PeerLink {
   readonly peer: ServerId;
   readonly #context: NetworkContext;
   readonly #queue: SendQueue;
-  readonly #seen = new SeenByGroup();
+  readonly #seen: SeenByGroup;
   #stream: PeerStream | undefined;
   #state: "unknown" | "reachable" | "unreachable" = "unknown";
   /** The Hello of the newest stream. */
@@ -73,6 +73,7 @@ export class PeerLink {
     this.peer = peer;
     this.#context = context;
     this.#queue = new SendQueue(context.tuning);
+    this.#seen = context.standing.seenOf?.(peer) ?? new SeenByGroup();
   }
 
   get isReachable(): boolean {

@@ -37,6 +37,7 @@ import { addressesOf, followServers, recallServers } from "./followed-servers.ts
 import { type GrpcServer, startGrpcServer } from "../transport/grpc/grpc-server.ts";
 import { jsonApi } from "../transport/http/json-api.ts";
 import { admissionOf, Participation } from "./participation.ts";
+import { PeerAcknowledgements } from "./peer-acknowledgements.ts";
 import type { RunningServer } from "./running-server.ts";
 import { clusterFactsOf, createServerCore } from "./server-core.ts";
 import { HealthService } from "../features/cluster/health.ts";
@@ -133,7 +134,7 @@ class ServerProcess implements RunningServer {
     this.#security?.checkMoveFrom(this.#servers.own?.peerAddress);
     const participation = this.#participationOf(store);
     const peers = await this.#startPeers(
-      this.#quarantined.watch(standingOf(store, participation, this.#servers)),
+      this.#quarantined.watch(await this.#standingOf(store, participation)),
       store instanceof StorageError ? NO_SNAPSHOTS : store.snapshots,
       await peerLineage(this.#config, participation, this.#logger),
     );
@@ -212,6 +213,23 @@ class ServerProcess implements RunningServer {
       },
       onRemoved: () => this.#stopTakingPart(),
     });
+  }
+
+  async #standingOf(
+    store: OpenedDataStore | StorageError,
+    participation: Participation,
+  ): Promise<Standing> {
+    const standing = standingOf(store, participation, this.#servers);
+    if (store instanceof StorageError) return standing;
+    const acknowledgements = await PeerAcknowledgements.open({
+      files: new NodeFileStore(this.#config.server.dataDir),
+      storeUuid: standing.storeUuid,
+      isRemoved: standing.isRemoved,
+      timers: systemTimers,
+      logger: this.#logger,
+    });
+    this.#closers.push(() => acknowledgements.close());
+    return { ...standing, seenOf: (peer) => acknowledgements.of(peer) };
   }
 
   async #startPeers(

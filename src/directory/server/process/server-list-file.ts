@@ -5,15 +5,12 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { concatBytes } from "../../../common/base/bytes.ts";
-import { decode, encode } from "../../../common/base/codec.ts";
-import { crc32c } from "../../../common/base/crc32c.ts";
 import { type ServerList, serverListCodec } from "../../machine/root/types.ts";
 import type { Logger } from "../../replica/ports.ts";
 import { type FileStore, publishWhole } from "../../../common/disk/files.ts";
+import { decodeChecked, encodeChecked } from "./checked-file.ts";
 
 export const SERVER_LIST_FILE = "servers";
-const CHECKSUM_BYTES = 4;
 
 export class ServerListFile {
   readonly #files: FileStore;
@@ -57,7 +54,7 @@ export class ServerListFile {
       const list = this.#waiting;
       this.#waiting = undefined;
       try {
-        await publishWhole(this.#files, SERVER_LIST_FILE, encodeFile(list));
+        await publishWhole(this.#files, SERVER_LIST_FILE, encodeChecked(serverListCodec, list));
       } catch (error) {
         this.#logger.warn("serverListNotWritten", { error });
       }
@@ -66,19 +63,7 @@ export class ServerListFile {
   }
 }
 
-function encodeFile(list: ServerList): Bytes {
-  const body = encode(serverListCodec, list);
-  const checksum = new Uint8Array(CHECKSUM_BYTES);
-  new DataView(checksum.buffer).setUint32(0, crc32c(body));
-  return concatBytes(body, checksum);
-}
-
 /** Total: any bytes give a list or nothing. */
 export function decodeServerList(content: Bytes): ServerList | undefined {
-  if (content.length < CHECKSUM_BYTES) return undefined;
-  const body = content.subarray(0, content.length - CHECKSUM_BYTES);
-  const view = new DataView(content.buffer, content.byteOffset + body.length, CHECKSUM_BYTES);
-  if (view.getUint32(0) !== crc32c(body)) return undefined;
-  const list = decode(serverListCodec, body);
-  return list.ok ? list.value : undefined;
+  return decodeChecked(serverListCodec, content);
 }

@@ -4,6 +4,7 @@
  */
 
 import type { GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import type { SeenAcknowledged } from "../../../../src/directory/net/wire/peer-forward.ts";
 import type { Envelope, Message } from "../../../../src/directory/raft/messages.ts";
 import type { LoadedReplica } from "../../../../src/directory/replica/ports.ts";
 import { must } from "../../properties/must.ts";
@@ -64,6 +65,18 @@ export class StoresChecker {
     this.#heard.set(server, heard);
     const promised = promisedIn(heard, from, group, message.term);
     if (promised !== undefined) note(promised, message, to);
+  }
+
+  /** A new process has found this in its file of the peers' acknowledgements. */
+  onRecalled(server: ServerId, from: ServerId, recalled: readonly SeenAcknowledged[]): void {
+    const heard = this.#heard.getOrInsertComputed(server, () => new Map());
+    for (const { group, index, term } of recalled) {
+      const key = `${from}/${group}`;
+      const promised = this.#promised.get(key) ?? { term: 0, index: 0 };
+      const wasPromised = term === promised.term ? index <= promised.index : term < promised.term;
+      must(wasPromised, 9, `server ${server} recalls more than server ${from} has promised`);
+      heard.set(key, { term, votedFor: undefined, index });
+    }
   }
 
   /** Something has befallen the store, and a process opened it. undefined: nothing is lacking. */
