@@ -18,6 +18,8 @@ const FAILING_PROBE_EVERY_MS = 1_000;
 /** A hanging store is timed in slices, so that a pause of the process counts as one slice only. */
 const SLICE_MS = 1_000;
 const SLICES_MAX = 10;
+/** A store that has hung counts as working again once a probe takes no more than these. */
+const RECOVERED_SLICES_MAX = SLICES_MAX / 2;
 
 /** A full disk may still take the checkpoint, which replaces a few bytes. */
 const FILLER_BYTES = 64 * 1024;
@@ -54,6 +56,7 @@ export async function probeRegularly(
   const isUnused = (namespace: string): boolean =>
     !isInUse(namespace) && !isBusy({ keyspace: namespace.replace(/@.*/, ""), span: WHOLE_SPAN });
   let failures = 0;
+  let isHung = false;
   let wasSuspected = false;
   // A store that fails from the start must be known for it before any sole copy is moved there.
   probes.wake();
@@ -76,17 +79,22 @@ export async function probeRegularly(
       .then(() => tryReads(tail.store))
       .then(() => undefined, messageOf);
     let ended = await limited(probe, timers, SLICE_MS);
-    for (let slices = 1; ended.kind !== "answered"; slices++) {
+    let slices = 1;
+    for (; ended.kind !== "answered"; slices++) {
       if (isAborted(stopped)) return;
-      if (slices >= SLICES_MAX) {
+      if (slices >= SLICES_MAX) isHung = true;
+      if (isHung) {
         failures = 2;
         onVerdict(`the node's store has not answered for ${(SLICES_MAX * SLICE_MS) / 1_000} s`);
       }
       ended = await limited(probe, timers, SLICE_MS);
     }
-    // One error may be a passing one, and should not move every range of the node.
-    if (failures > (ended.value === undefined ? 1 : 0)) onVerdict(ended.value);
-    failures = ended.value === undefined ? 0 : failures + 1;
+    if (slices <= RECOVERED_SLICES_MAX) isHung = false;
+    if (!isHung) {
+      // One error may be a passing one, and should not move every range of the node.
+      if (failures > (ended.value === undefined ? 1 : 0)) onVerdict(ended.value);
+      failures = ended.value === undefined ? 0 : failures + 1;
+    }
     onProbed();
     // Only after a good probe is it certain that no failed write of a handler can still appear.
     for (const namespace of failures === 0 ? unused : []) {

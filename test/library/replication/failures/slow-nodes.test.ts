@@ -89,6 +89,19 @@ test("an owner whose store fails hands over to a slow member", async () => {
   expect(await world.read("k")).toEqual({ nodeId: "b", value: "1" });
 });
 
+test("writes of 28 s are a problem without a gap, until they are quick again", async () => {
+  const world = await start("abc", 2);
+  slowDown(world, "c", 28_000);
+  await world.until(async () => (await problems(world)).includes("storeFails c"));
+  for (let second = 0; second < 60; second += 2) {
+    await world.pass(2_000);
+    expect(await problems(world), `after ${second} s`).toContain("storeFails c");
+  }
+  slowDown(world, "c", 0);
+  await world.pass(75_000);
+  expect(await problems(world)).not.toContain("storeFails c");
+});
+
 test("a slow spell of a few seconds blames nobody", async () => {
   const world = await start("abc", 2);
   slowDown(world, "c", 1_000);
