@@ -146,6 +146,13 @@ groups:
         annotations:
           summary: "No scheduled backup has succeeded for two intervals."
           runbook: docs/operate/runbook.md#cadastrebackupstale
+      - alert: CadastreBackupsFail
+        expr: max by (job, subject) (cadastre_problems{kind="backupsFail"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scheduled backups of server {{ $labels.subject }} keep failing."
+          runbook: docs/operate/runbook.md#cadastrebackupsfail
       - alert: CadastreStateMismatch
         expr: cadastre_digest_checks_total{result="mismatch"} > 0
         labels: {severity: critical}

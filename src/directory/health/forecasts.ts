@@ -1,6 +1,7 @@
 /**
  * What is about to run out on a server: disk space, descriptors, memory, CPU or its certificate.
- * The server reports its measurements in its status, and these functions judge them.
+ * Failing backups also harm nothing until they are needed. The server reports its measurements in
+ * its status, and these functions judge them.
  */
 
 import { ROOT_GROUP } from "../../common/base/brands.ts";
@@ -16,12 +17,15 @@ const FULL_PERCENT = 90;
 const HEAP_FULL_PERCENT = 75;
 
 export function forecasts(status: ClusterStatus): Finding[] {
-  const { disk, header, tls, usage = [] } = status;
+  const { backupFailure, disk, header, tls, usage = [] } = status;
   const subject = `${SERVER_SUBJECT}${header.serverId}`;
   const findings = usage.flatMap((one) => usageFinding(String(header.serverId), one) ?? []);
   if (disk !== undefined && isDiskLow(disk)) {
     const cause = `its data directory has ${diskSpaceText(disk)}`;
     findings.push({ kind: "diskLow", subject, cause });
+  }
+  if (backupFailure !== undefined) {
+    findings.push({ kind: "backupsFail", subject: String(header.serverId), cause: backupFailure });
   }
   if (tls?.certificateEnd) findings.push(certificateFinding(subject, tls.certificateEnd));
   return [...findings, ...leaderFindings(status)];

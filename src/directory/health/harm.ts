@@ -60,6 +60,7 @@ const HARM_OF: Readonly<Record<ProblemKind, (typeof HARMS)[number]>> = {
   storeFails: "marginLost",
   flushFails: "marginLost",
   copiesMissing: "marginLost",
+  backupsFail: "marginLost",
   minInSyncLow: "marginLost",
   storeReplaced: "marginLost",
   headroomLow: "marginLost",

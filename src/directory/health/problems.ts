@@ -103,7 +103,7 @@ export function headlineCause(problems: readonly Headed[]): string | undefined {
   const [worst] = faults.toSorted(worstFirst);
   if (worst === undefined) return undefined;
   // The verdict itself says that a quorum or a leader is lost, so the servers' fault follows it.
-  const causes = isGroupDown(worst) ? faults.filter(isOfOneServer) : [];
+  const causes = isGroupDown(worst) ? faults.filter(mayStopGroup) : [];
   const { kind, summary } = causes.toSorted(worstFirst)[0] ?? worst;
   const moreCount = faults.filter((one) => one.kind === kind).length - 1;
   return moreCount === 0 ? summary : `${summary} (and ${moreCount} more)`;
@@ -118,8 +118,11 @@ function worstFirst(a: Headed, b: Headed): number {
   );
 }
 
-function isOfOneServer({ kind, severity }: Headed): boolean {
-  return Object.hasOwn(SERVER_WORDS, kind) && severity === "warning";
+/** The servers' problems that come before a lost quorum in the order of causes. */
+function mayStopGroup(problem: Headed): boolean {
+  return (
+    Object.hasOwn(SERVER_WORDS, problem.kind) && causesFirst(problem, { kind: "noQuorum" }) < 0
+  );
 }
 
 function causesFirst(a: Pick<Problem, "kind">, b: Pick<Problem, "kind">): number {

@@ -168,11 +168,13 @@ class Scheduled {
   readonly dir = freshDir();
   wallShiftMs = Date.UTC(2030, 0, 1);
   isDown = false;
+  hang: Promise<void> | undefined;
   bytes = backup;
   schedule = this.start();
 
   start(): BackupSchedule {
-    const pieces = async function* (bytes: Bytes) {
+    const pieces = async function* (bytes: Bytes, hang: Promise<void> | undefined) {
+      await hang;
       yield bytes;
     };
     return new BackupSchedule({
@@ -184,7 +186,7 @@ class Scheduled {
       open: async () =>
         this.isDown
           ? failed(refusal("TRANSIENT", "no leader"))
-          : ok({ pieces: pieces(this.bytes), close() {} }),
+          : ok({ pieces: pieces(this.bytes, this.hang), close() {} }),
       clock: this.clock,
       wallNowMs: () => this.wallShiftMs + this.clock.nowMs(),
       logger: { debug() {}, info() {}, warn() {}, error() {} },
@@ -244,4 +246,33 @@ test("a scheduled backup that fails is counted, deletes nothing, and is tried ag
   expect(scheduled.schedule.metrics().failures).toBe(1);
   scheduled.isDown = false;
   expect(await scheduled.after(60_000)).toEqual(["0100", "0201"]);
+});
+
+test("backups count as failing from the second failure, until a minute after the fix", async () => {
+  const scheduled = new Scheduled();
+  scheduled.isDown = true;
+  await scheduled.after(0);
+  expect(scheduled.schedule.failure()).toBeUndefined();
+  await scheduled.after(2_000);
+  expect(scheduled.schedule.failure()).toBe("no leader (2 attempts in a row)");
+  for (let hour = 0; hour < 12; hour++) await scheduled.after(HOUR_MS);
+  scheduled.isDown = false;
+  await scheduled.after(60_000);
+  expect(scheduled.schedule.failure()).toBeUndefined();
+});
+
+test("a backup that hangs counts as failing", async () => {
+  const scheduled = new Scheduled();
+  await scheduled.after(0);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  scheduled.hang = promise;
+  await scheduled.clock.advance(HOUR_MS);
+  scheduled.schedule.tick();
+  await scheduled.clock.advance(599_000);
+  expect(scheduled.schedule.failure()).toBeUndefined();
+  await scheduled.clock.advance(1_000);
+  expect(scheduled.schedule.failure()).toBe("a backup has not ended after 10m");
+  resolve();
+  await scheduled.schedule.settled();
+  expect(scheduled.schedule.failure()).toBeUndefined();
 });

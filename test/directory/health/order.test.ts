@@ -16,7 +16,7 @@ test.each<[ProblemKind[], string | undefined]>([
   [["nodeDown", "clusterSlow"], undefined],
   [["noLeader", "diskHung"], "the disk of server 1 hangs"],
   [["noQuorum", "serverDown", "serverDown"], "server 1 is out of service (and 1 more)"],
-  [["noQuorum", "alarmsFail"], "the root group has no quorum"],
+  [["noQuorum", "alarmsFail", "backupsFail"], "the root group has no quorum"],
   [["writesRefused", "copiesMissing", "nodeDown"], "keyspace 0: writes are refused in 0 ranges"],
   [["rangesUnowned", "alarmsFail", "storeFails"], "keyspace 0: no owner for 0 of 0 ranges"],
   [["copiesMissing", "nodeDown", "storeFails"], "the store of 2 fails"],

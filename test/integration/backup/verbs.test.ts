@@ -1,6 +1,6 @@
 // The verbs of backups as an operator runs them, and a replica that really differs, on real
 // processes.
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
@@ -80,3 +80,21 @@ test("a server that was restored differently is kept out, and quarantined if it 
   await until(async () => /disowned: .*on a majority of the servers/.test(await says(3)), WAIT_MS);
   await real.waitReady([1, 2]);
 }, 300_000);
+
+test("scheduled backups that fail are a problem with its cause, until one succeeds", async () => {
+  const dir = path.join(folder, "scheduled");
+  writeFileSync(dir, "a file is in the way");
+  const cluster = await RealCluster.start(1, { backup: { dir, everyMs: 1_000, keep: 2 } });
+  const verbs = cluster.inProcessVerbs;
+  const shown = (line: string) => expect.poll(() => verbs.must(line), { timeout: WAIT_MS });
+  await shown("status").toMatch(/^degraded: the scheduled backups of server 1 fail\n/);
+  expect(await verbs.must("backup status")).toMatch(
+    /^the scheduled backups of server 1 fail: .*\n {2}cause: E\w+: .*scheduled/,
+  );
+  expect(JSON.parse(await verbs.must("backup status -o json"))).toMatchObject({
+    failingBackups: [{ kind: "backupsFail", subject: "1" }],
+  });
+  rmSync(dir);
+  await shown("status").toMatch(/^healthy/);
+  expect(await verbs.must("backup status")).not.toContain("fail");
+});

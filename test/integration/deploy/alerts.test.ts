@@ -78,6 +78,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["CopyAwaited", problem("copyAwaited")],
   ["FlushFails", problem("flushFails")],
   ["AlarmsFail", problem("alarmsFail")],
+  ["BackupsFail", problem("backupsFail")],
   ["ImportUnfinished", problem("importUnfinished")],
   ["NodesCrashing", problem("releaseSuspect")],
   ["NodesCrashing", problem("rangeSuspect")],

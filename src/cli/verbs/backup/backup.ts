@@ -90,9 +90,13 @@ function registerRestore(backup: Command, context: CliContext): void {
 function registerWaits(backup: Command, context: CliContext, world: VerbWorld): void {
   const status = backup
     .command("status")
-    .description("Show what a restored or recovered cluster waits for before it grants ranges.")
+    .description(
+      "Show failing scheduled backups, and what a restored or recovered cluster waits for.",
+    )
     .action(() => showWaits(world, context));
-  addExamples(status, [{ run: "npx cadastre backup status", does: "old leases, nodes' epochs" }]);
+  addExamples(status, [
+    { run: "npx cadastre backup status", does: "what fails, and what grants wait for" },
+  ]);
   const command = backup
     .command("resume")
     .description("End a wait of a restored or recovered cluster early, or overrule a witness.");

@@ -1,18 +1,24 @@
 // `cadastre backup status` and `backup resume`: what a restored or recovered cluster waits for
-// before it grants ranges, and the operator's statements that end those waits.
+// before it grants ranges, and the operator's statements that end those waits. `backup status` also
+// names the servers whose scheduled backups fail.
 import { restoreFindings } from "../../../directory/health/restore.ts";
+import type { Problem } from "../../../common/wire/api.ts";
 import { LAST_CALL_MS, type RestoreStatus } from "../../../common/wire/rpcs/cluster/backups.ts";
 import type { CliContext } from "../../context.ts";
 import { usageError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
+import { problemJson, problemLines } from "../../render/problems.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { askVerdict } from "../directory/nodes.ts";
 import { choicesOf, type ResumeFlags } from "./restore-options.ts";
 
 const LOOK_MS = 500;
 
 export async function showWaits(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    print(context, await client.cluster.getRestoreStatus({}, call));
+    const status = await client.cluster.getRestoreStatus({}, call);
+    const problems = (await askVerdict(client, call))?.problems ?? [];
+    print(context, status, { failing: problems.filter(({ kind }) => kind === "backupsFail") });
   });
 }
 
@@ -30,7 +36,9 @@ export async function resume(
     if (acceptDataLoss)
       await hearRunningNodes(world, context, () => client.cluster.getRestoreStatus({}, call));
     const request = { acceptDataLoss, ownersStopped, overruledNodeIds };
-    print(context, await client.cluster.resumeGrants(request, call), overruledNodeIds);
+    print(context, await client.cluster.resumeGrants(request, call), {
+      overruled: overruledNodeIds,
+    });
   });
 }
 
@@ -49,7 +57,13 @@ async function hearRunningNodes(
   }
 }
 
-function print(context: CliContext, status: RestoreStatus, overruled?: readonly string[]): void {
+interface Extras {
+  readonly overruled?: readonly string[] | undefined;
+  readonly failing?: readonly Problem[];
+}
+
+function print(context: CliContext, status: RestoreStatus, extras: Extras): void {
+  const { failing = [], overruled } = extras;
   const {
     acceptedLosses = [],
     awaitedNodeIds,
@@ -82,8 +96,9 @@ function print(context: CliContext, status: RestoreStatus, overruled?: readonly 
       conflict: conflict === "" ? null : conflict,
       ...(witnessNodeIds.length > 0 && { witnessNodeIds }),
       ...(acceptedLosses.length > 0 && { acceptedLosses }),
+      ...(failing.length > 0 && { failingBackups: failing.map(problemJson) }),
     }),
-    text: () => [summary, ...waits.map(indented), ...losses].join("\n"),
+    text: () => [...problemLines(failing), summary, ...waits.map(indented), ...losses].join("\n"),
   });
 }
 

@@ -18,7 +18,8 @@ export type ServerProblem =
   | "noLeader"
   | "clusterTooOld"
   | "shardSilent"
-  | "serverBehind";
+  | "serverBehind"
+  | "backupsFail";
 
 export const SERVER_WORDS: Readonly<Record<ServerProblem, Words>> = {
   diskHung: ({ subject }) => [
@@ -85,5 +86,10 @@ export const SERVER_WORDS: Readonly<Record<ServerProblem, Words>> = {
     "warning",
     `server ${subject} is behind`,
     "if it does not catch up, check its disk and its network",
+  ],
+  backupsFail: ({ subject }) => [
+    "warning",
+    `the scheduled backups of server ${subject} fail`,
+    "check that its backup.dir is writable and has space; it tries again within a minute",
   ],
 };

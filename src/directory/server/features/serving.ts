@@ -49,6 +49,8 @@ export interface ClusterFacts {
   readonly disk?: (() => api.ClusterStatus["disk"]) | undefined;
   /** How near this process is to its limits. */
   readonly usage?: (() => api.ClusterStatus["usage"]) | undefined;
+  /** Why this server's scheduled backups keep failing, if they do. */
+  readonly backupFailure?: (() => string | undefined) | undefined;
   /** The certificates near their end that storage nodes have presented to this server. */
   readonly nodeCertificates?: (() => ReadonlyMap<string, CertificateEnd> | undefined) | undefined;
   /** What a peer has lately said of its own quarantine. */

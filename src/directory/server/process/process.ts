@@ -343,6 +343,7 @@ class ServerProcess implements RunningServer {
       productVersion: productVersion(),
       tls: () => this.#security?.status(),
       usage: () => this.#usage.read(),
+      backupFailure: () => this.#schedule?.failure(),
       nodeCertificates: () => this.#security?.trust.nodeCertificates(),
       quarantineOf: (peer: ServerId) => this.#quarantined.messageOf(peer),
       isReachable: (server: ServerId) => this.#reachable.has(server),

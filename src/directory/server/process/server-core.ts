@@ -62,6 +62,7 @@ export interface ServerCoreOptions extends Omit<
   readonly tls?: ClusterFacts["tls"];
   readonly disk?: ClusterFacts["disk"];
   readonly usage?: ClusterFacts["usage"];
+  readonly backupFailure?: ClusterFacts["backupFailure"];
   readonly nodeCertificates?: ClusterFacts["nodeCertificates"];
   readonly quarantineOf?: ClusterFacts["quarantineOf"];
   /** What one frame of a watch may weigh; simulations draw small ones. */
@@ -260,6 +261,7 @@ export function clusterFactsOf(
     | "tls"
     | "disk"
     | "usage"
+    | "backupFailure"
     | "nodeCertificates"
     | "quarantineOf"
   > & { readonly servers: ClusterServers },
@@ -282,6 +284,7 @@ export function clusterFactsOf(
     exposure: config.exposure,
     disk: options.disk,
     usage: options.usage,
+    backupFailure: options.backupFailure,
     nodeCertificates: options.nodeCertificates,
     quarantineOf: options.quarantineOf,
     uptimeMs: () => Math.round(clock.nowMs() - startedAtMs),

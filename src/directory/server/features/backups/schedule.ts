@@ -16,6 +16,8 @@ import { InvariantError } from "../../../../common/base/assert.ts";
 import { Backoff } from "../../../../common/base/time/backoff.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import type { Result } from "../../../../common/base/result.ts";
+import { durationToText } from "../../../../common/base/text/duration-text.ts";
+import { WHY_CHARS_MAX } from "../../../../common/wire/limits.ts";
 import type { Clock, Logger } from "../../../replica/ports.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { BackupSettings } from "../../config/schema.ts";
@@ -25,6 +27,12 @@ import { keepPrivate } from "../../../../common/disk/private-directory.ts";
 
 /** The wait after a failure doubles from here, up to the interval. */
 const RETRY_MS = 2_000;
+/** An operator who has removed the cause should see the problem end soon. */
+const RETRY_MS_MAX = 60_000;
+/** Fewer failures in a row are no problem, because an election can cause one. */
+const FAILURES_REPORTED = 2;
+/** A backup that takes this long hangs, as it does on a network volume that has gone away. */
+const HUNG_MS = 600_000;
 const STAMPED = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)\.(\d{3})Z\.backup$/;
 
 export interface ScheduleOptions extends Required<BackupSettings> {
@@ -46,24 +54,44 @@ export class BackupSchedule {
   #running: Promise<void> | undefined;
   #open: OpenBackup | undefined;
   #isStopped = false;
+  #startedAtMs = 0;
   #failures = 0;
+  /** The failures since the last success, and the cause of the latest. */
+  #streak: { readonly count: number; readonly cause: string } | undefined;
   /** By path, so that each file is read once. */
   #lineages = new Map<string, string>();
   #last: { readonly atMs: number; readonly bytes: number } | undefined;
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
-    this.#backoff = new Backoff({ firstMs: RETRY_MS, maxMs: options.everyMs });
+    const maxMs = Math.min(options.everyMs, RETRY_MS_MAX);
+    this.#backoff = new Backoff({ firstMs: RETRY_MS, maxMs });
   }
 
   metrics(): BackupMetrics {
     return { everyMs: this.#options.everyMs, failures: this.#failures, last: this.#last };
   }
 
+  /** Why backups keep failing. undefined: they do not. */
+  failure(): string | undefined {
+    const { clock } = this.#options;
+    const runningMs = this.#running === undefined ? 0 : clock.nowMs() - this.#startedAtMs;
+    if (runningMs >= HUNG_MS) {
+      return `a backup has not ended after ${durationToText(Math.round(runningMs))}`;
+    }
+    if (this.#streak === undefined || this.#streak.count < FAILURES_REPORTED) return undefined;
+    const { cause, count } = this.#streak;
+    return `${cause.slice(0, WHY_CHARS_MAX)} (${count} attempts in a row)`;
+  }
+
   tick(): void {
     if (this.#isStopped || this.#running || this.#options.clock.nowMs() < this.#dueAtMs) return;
     if (this.#hasLooked && !this.#options.isActive()) return;
+    this.#startedAtMs = this.#options.clock.nowMs();
     this.#running = (this.#hasLooked ? this.#save() : this.#resume())
+      .then(() => {
+        this.#streak = undefined;
+      })
       .catch((error: unknown) => this.#onFailed(error))
       .finally(() => (this.#running = undefined));
   }
@@ -142,13 +170,12 @@ export class BackupSchedule {
     if (this.#isStopped) return;
     const { clock, logger } = this.#options;
     const retryMs = this.#backoff.nextMs();
+    const cause = error instanceof Error ? error.message : String(error);
     this.#failures++;
+    this.#streak = { count: (this.#streak?.count ?? 0) + 1, cause };
     // A backup that was saved before its clean-up failed is not due again yet.
     this.#dueAtMs = Math.max(this.#dueAtMs, clock.nowMs() + retryMs);
-    logger.warn("backupFailed", {
-      problem: error instanceof Error ? error.message : error,
-      retryMs,
-    });
+    logger.warn("backupFailed", { problem: cause, retryMs });
   }
 
   /** Oldest first. */

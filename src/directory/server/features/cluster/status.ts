@@ -108,6 +108,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     exposure: facts.exposure,
     disk: facts.disk?.(),
     usage: facts.usage?.(),
+    backupFailure: facts.backupFailure?.(),
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
     fleetVersion: fleetVersionOf(groups.rootState),
