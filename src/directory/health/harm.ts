@@ -2,7 +2,13 @@
  * How much harm each kind of problem does. A headline names the problem that does the most.
  */
 
-import type { ProblemKind } from "./problems.ts";
+import type { NodeProblem } from "./words/nodes.ts";
+import type { Notice } from "./words/notices.ts";
+import type { RangeProblem } from "./words/ranges.ts";
+import type { ServerProblem } from "./words/servers.ts";
+
+/** It is defined here, so that no kind can be added without a rank. */
+export type ProblemKind = ServerProblem | NodeProblem | RangeProblem | Notice;
 
 /** The worst comes first. */
 const HARMS = [

@@ -6,12 +6,12 @@
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { faultIn } from "../../common/base/text/faults.ts";
 import type { Problem } from "../../common/wire/api.ts";
-import { harmRank, isGroupDown } from "./harm.ts";
-import { NODE_WORDS, type NodeProblem } from "./words/nodes.ts";
-import { NOTICE_WORDS, type Notice } from "./words/notices.ts";
+import { harmRank, isGroupDown, type ProblemKind } from "./harm.ts";
+import { NODE_WORDS } from "./words/nodes.ts";
+import { NOTICE_WORDS } from "./words/notices.ts";
 import type { Facts, Words } from "./words/phrases.ts";
-import { RANGE_WORDS, type RangeProblem } from "./words/ranges.ts";
-import { SERVER_WORDS, type ServerProblem } from "./words/servers.ts";
+import { RANGE_WORDS } from "./words/ranges.ts";
+import { SERVER_WORDS } from "./words/servers.ts";
 
 /** What one server or shard has seen. Findings of one kind about one subject make one problem. */
 export interface Finding extends Facts {
@@ -23,7 +23,7 @@ export interface Finding extends Facts {
   readonly remedy?: string | undefined;
 }
 
-export type ProblemKind = ServerProblem | NodeProblem | RangeProblem | Notice;
+export type { ProblemKind };
 
 /** In this order, causes come before their effects. */
 const WORDS: Readonly<Record<ProblemKind, Words>> = {
