@@ -1,5 +1,6 @@
 // How an owner, or the lack of one, is named: UNOWNED stands out, and says for whom a range waits,
 // or who comes next. Also how its copies are listed.
+import { copyFault } from "../../directory/health/subjects.ts";
 import type { Owner, RangeRecord } from "../../common/wire/api.ts";
 
 /** The owner of a range in one cell. */
@@ -14,12 +15,19 @@ export function holderText(record: RangeRecord): string {
   return record.successor === undefined ? text : `${text}, then ${record.successor.nodeId}`;
 }
 
+/** The state of each storage node, by its id. */
+export type NodeStates = ReadonlyMap<string, string>;
+
 /** The range's copies, then the intended replicas that have none yet. May be empty. */
-export function copiesText({
-  descriptor: { owner, replicas },
-  intendedReplicas = [],
-}: Pick<RangeRecord, "descriptor" | "intendedReplicas">): string {
-  const copies = replicas.map((one) => `${one.nodeId} (${one.inSync ? "in sync" : "being built"})`);
+export function copiesText(
+  { descriptor, intendedReplicas = [] }: Pick<RangeRecord, "descriptor" | "intendedReplicas">,
+  states?: NodeStates,
+): string {
+  const { owner, replicas } = descriptor;
+  const copies = replicas.map(({ inSync, nodeId }) => {
+    const fault = copyFault(states?.get(nodeId));
+    return `${nodeId} (${inSync ? "in sync" : "being built"}${fault ? `, but ${fault}` : ""})`;
+  });
   const intended = intendedReplicas
     .filter((id) => !replicas.some(({ nodeId }) => nodeId === id))
     .map((id) => `${id} (${id === owner?.nodeId ? "owner" : "intended"})`);

@@ -31,7 +31,14 @@ import { addExamples } from "../messages/help.ts";
 import { durationToText } from "../render/duration.ts";
 import { headerJson, rangeJson, readJson } from "../render/json.ts";
 import { type EitherKind, spanText } from "../render/keys.ts";
-import { copiesText, holderText, incarnationText, ownerText } from "../render/owner.ts";
+import { statesOfCopies } from "./directory/nodes.ts";
+import {
+  copiesText,
+  holderText,
+  incarnationText,
+  type NodeStates,
+  ownerText,
+} from "../render/owner.ts";
 import { type Column, countText, fieldLines, Table } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { registerCheck } from "./move/range-check.ts";
@@ -129,7 +136,9 @@ async function listRanges(
     const pages = rangePages(client, input, call);
     const wanted = options.all === true ? pages : firstFilled(pages);
     if (context.options.output === "json") return printJson(context, wanted, kind);
-    const last = await printTables(context, wanted, kind);
+    const last = await printTables(context, wanted, kind, (ranges) =>
+      statesOfCopies(client, ranges, call),
+    );
     if (last.count === 0) {
       context.note(isFiltered(options) ? "No range matches." : "There are no ranges.");
     } else if (last.startOfRest !== undefined) {
@@ -169,11 +178,13 @@ async function printTables(
   context: CliContext,
   pages: AsyncGenerator<ListRangesAnswer>,
   kind: KeyspaceKind,
+  askStates: (ranges: readonly RangeRecord[]) => Promise<NodeStates | undefined>,
 ): Promise<Printed> {
   const { color } = context.options;
   const plain = new Table(COLUMNS, { color });
   const withCopies = new Table([...COLUMNS, { title: "COPIES" }], { color });
   let table = plain;
+  let states: NodeStates | undefined;
   let count = 0;
   let startOfRest: Bytes | undefined;
   for await (const { ranges, nextPageToken } of pages) {
@@ -183,7 +194,8 @@ async function printTables(
     count += ranges.length;
     startOfRest = nextPageToken === "" ? undefined : last.descriptor.span.endKey;
     if (ranges.some((record) => copiesText(record) !== "")) table = withCopies;
-    const lines = table.lines(ranges.map((record) => rowOf(record, kind)));
+    states ??= await askStates(ranges);
+    const lines = table.lines(ranges.map((record) => rowOf(record, kind, states)));
     context.stdout.write(`${lines.join("\n")}\n`);
   }
   return { count, startOfRest };
@@ -219,7 +231,7 @@ async function printJson(
   context.stdout.write(`],"nextPageToken":${token}}\n`);
 }
 
-function rowOf(record: RangeRecord, kind: KeyspaceKind): string[] {
+function rowOf(record: RangeRecord, kind: KeyspaceKind, states: NodeStates | undefined): string[] {
   const { rangeId, span, epoch } = record.descriptor;
   const accepted = record.acceptedEpoch === 0 ? "-" : String(record.acceptedEpoch);
   return [
@@ -228,7 +240,7 @@ function rowOf(record: RangeRecord, kind: KeyspaceKind): string[] {
     String(epoch),
     accepted,
     holderText(record),
-    copiesText(record),
+    copiesText(record, states),
   ];
 }
 
@@ -236,6 +248,8 @@ async function showRange(world: VerbWorld, context: CliContext, rangeId: string)
   await withConnection(world, context, async ({ client }, call) => {
     const answer = await client.directory.getRange({ rangeId }, call);
     const kind = await kindOf(client, answer.range.descriptor.keyspace, call);
+    const isText = context.options.output !== "json";
+    const states = isText ? await statesOfCopies(client, [answer.range], call) : undefined;
     context.print({
       json: () => ({
         range: rangeJson(answer.range, kind),
@@ -243,7 +257,7 @@ async function showRange(world: VerbWorld, context: CliContext, rangeId: string)
         addresses: answer.addresses,
         ...readJson(answer),
       }),
-      text: () => rangeText(answer, kind),
+      text: () => rangeText(answer, kind, states),
     });
   });
 }
@@ -253,7 +267,11 @@ async function kindOf(client: Client, name: string, call: CallOptions): Promise<
   return keyspaces.find((keyspace) => keyspace.name === name)?.kind ?? "range";
 }
 
-function rangeText(answer: GetRangeAnswer, kind: KeyspaceKind): string {
+function rangeText(
+  answer: GetRangeAnswer,
+  kind: KeyspaceKind,
+  states: NodeStates | undefined,
+): string {
   const { range, addresses, leaseRemainingMs, header } = answer;
   const { descriptor, successor, intendedNodeId, acceptedEpoch } = range;
   const { owner } = descriptor;
@@ -271,7 +289,7 @@ function rangeText(answer: GetRangeAnswer, kind: KeyspaceKind): string {
       ["lease left", durationToText(leaseRemainingMs)],
     );
   }
-  const copies = copiesText(range);
+  const copies = copiesText(range, states);
   if (copies !== "") fields.push(["copies", copies]);
   if (range.overlapMs > 0) {
     const most = durationToText(range.overlapMs);

@@ -21,7 +21,8 @@ import { parsePastTime } from "./history/options.ts";
 import { durationToText } from "../render/duration.ts";
 import { descriptorJson, headerJson, readJson } from "../render/json.ts";
 import { type EitherKind, keyJson, keyText, spanText } from "../render/keys.ts";
-import { copiesText, incarnationText, ownerText } from "../render/owner.ts";
+import { statesOfCopies } from "./directory/nodes.ts";
+import { copiesText, incarnationText, type NodeStates, ownerText } from "../render/owner.ts";
 import { countText, fieldLines } from "../render/table.ts";
 import { type VerbWorld, withConnection } from "../verb-world.ts";
 import { eventJson, eventLine, pastRangeJson } from "./history/events.ts";
@@ -102,6 +103,9 @@ async function showRoute(
       call,
     );
     const { descriptor, addresses, intendedNodeId, intendedReplicas } = answer.route;
+    // A weaker read must not wait for other servers, as the nodes' states do.
+    const isMarked = context.options.output !== "json" && read.kind === "linearizable";
+    const states = isMarked ? await statesOfCopies(client, [answer.route], call) : undefined;
     context.print({
       json: () => ({
         ...(kind === "hash" ? { position: keyJson(position, kind) } : {}),
@@ -111,7 +115,7 @@ async function showRoute(
         ...(intendedReplicas && { intendedReplicas }),
         ...readJson(answer),
       }),
-      text: () => routeText(answer, kind, hashedKey === undefined ? undefined : position),
+      text: () => routeText(answer, kind, hashedKey === undefined ? undefined : position, states),
     });
     if (descriptor.owner === undefined) context.setExitCode(EXIT.conflict);
   });
@@ -122,7 +126,12 @@ function readOptionsOf(options: RouteOptions): ReadOptions {
   return { kind: options.consistency ?? "linearizable" };
 }
 
-function routeText(answer: LookupAnswer, kind: KeyspaceKind, hash: Bytes | undefined): string {
+function routeText(
+  answer: LookupAnswer,
+  kind: KeyspaceKind,
+  hash: Bytes | undefined,
+  states: NodeStates | undefined,
+): string {
   const { descriptor, addresses, intendedNodeId } = answer.route;
   const { epoch, owner, rangeId, span } = descriptor;
   const owned: [string, string][] =
@@ -132,7 +141,7 @@ function routeText(answer: LookupAnswer, kind: KeyspaceKind, hash: Bytes | undef
           ["owner", incarnationText(owner)],
           ["addresses", addresses.join(", ")],
         ];
-  const copies = copiesText(answer.route);
+  const copies = copiesText(answer.route, states);
   const { staleness } = answer;
   const age =
     staleness === undefined

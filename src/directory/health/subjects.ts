@@ -50,3 +50,9 @@ export function isGeneral({ kind, subject }: Problem, shards?: readonly number[]
   if (!GROUP_KINDS.has(kind)) return CLUSTER_KINDS.has(kind);
   return shards === undefined || [ROOT_GROUP, ...shards].includes(Number(subject));
 }
+
+/** The word that marks a copy on a node in this state. undefined: nothing is known against it. */
+export function copyFault(nodeState: string | undefined): string | undefined {
+  if (nodeState === "up" || nodeState === "unknown") return undefined;
+  return nodeState === "left" ? "stopped" : nodeState;
+}

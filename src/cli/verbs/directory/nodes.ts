@@ -9,6 +9,7 @@ import type {
   Header,
   NodeRecord,
   PartialAnswer,
+  RangeRecord,
 } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import {
@@ -51,6 +52,16 @@ export async function nodeStates(
 ): Promise<ReadonlyMap<string, string>> {
   const nodes = (await askVerdict(client, options))?.nodes ?? [];
   return new Map(nodes.map(({ nodeId, state }) => [nodeId, state]));
+}
+
+/** The states that a text needs to mark these ranges' copies. Without copies, nobody is asked. */
+export async function statesOfCopies(
+  client: Client,
+  ranges: readonly Pick<RangeRecord, "descriptor">[],
+  options: CallOptions,
+): Promise<ReadonlyMap<string, string> | undefined> {
+  const hasCopies = ranges.some(({ descriptor }) => descriptor.replicas.length > 0);
+  return hasCopies ? await nodeStates(client, options) : undefined;
 }
 
 /** Returns the cluster's problems and its nodes' health. Routers tell neither. */

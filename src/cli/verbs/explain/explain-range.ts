@@ -119,20 +119,39 @@ function leaseSentences(facts: RangeFacts): string[] {
   ];
 }
 
-function withoutSuccessor({ answer, keyspace, nodes }: RangeFacts, owner: Owner): string {
-  const node = nodes.find(({ nodeId }) => nodeId === owner.nodeId);
+function withoutSuccessor(facts: RangeFacts, owner: Owner): string {
+  const node = facts.nodes.find(({ nodeId }) => nodeId === owner.nodeId);
   if (node === undefined || node.incarnation <= owner.incarnation) {
-    const placed =
-      answer.range.mustHoldEpoch > 0
-        ? "the range waits for the node that has its data"
-        : "the cluster places it again";
-    const then = keyspace.placement === "auto" ? placed : "nobody owns the range";
-    return `No successor is recorded: when the lease ends, ${then}.`;
+    return `No successor is recorded: when the lease ends, ${afterLease(facts, owner)}.`;
   }
   return (
     `No successor is recorded. A newer process of ${owner.nodeId} (incarnation ` +
     `${node.incarnation}) has registered, and gets the range when the lease expires.`
   );
+}
+
+/** In-sync copies take over in a manual keyspace too. */
+function afterLease(facts: RangeFacts, owner: Owner): string {
+  const copyIds = inSyncIds(facts).filter((nodeId) => nodeId !== owner.nodeId);
+  const runningIds = copyIds.filter((nodeId) =>
+    facts.nodes.some((node) => node.nodeId === nodeId && node.sessionOpen),
+  );
+  if (runningIds.length > 0) {
+    return `the range fails over to an in-sync copy, on ${runningIds.join(" or ")}`;
+  }
+  if (copyIds.length > 0) {
+    const ids = [owner.nodeId, ...copyIds].join(" or ");
+    return `the range waits for ${ids}, because no other node with an in-sync copy is running`;
+  }
+  if (facts.keyspace.placement !== "auto") return "nobody owns the range";
+  return facts.answer.range.mustHoldEpoch > 0
+    ? "the range waits for the node that has its data"
+    : "the cluster places it again";
+}
+
+function inSyncIds({ answer }: RangeFacts): string[] {
+  const { replicas } = answer.range.descriptor;
+  return replicas.filter(({ inSync }) => inSync).map(({ nodeId }) => nodeId);
 }
 
 function successorSentence(facts: RangeFacts, owner: Owner, successor: Owner): string {
@@ -175,6 +194,11 @@ function explainUnowned(facts: RangeFacts): Explanation {
   const placed = placementSentence(facts);
   if (placed !== undefined) {
     return { sentences: [since, ...overlapSentences(facts), placed], next: lookAgain(facts) };
+  }
+  const copyIds = inSyncIds(facts).filter((nodeId) => nodeId !== untrustedNodeId);
+  if (copyIds.length > 0 && descriptor.replicas.length > 1) {
+    const goes = `It goes to a running node with an in-sync copy: ${copyIds.join(" or ")}.`;
+    return { sentences: [since, ...overlapSentences(facts), goes], next: lookAgain(facts) };
   }
   const awaited =
     untrustedNodeId !== undefined

@@ -24,7 +24,12 @@ import {
 import { Shares } from "../view/shares.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../view/cluster.ts";
 import { TUNING } from "../tuning.ts";
-import { hasLargeOutage, judgeUnowned, type UnownedVerdict } from "../view/rules/unowned.ts";
+import {
+  hasLargeOutage,
+  judgeUnowned,
+  lacksData,
+  type UnownedVerdict,
+} from "../view/rules/unowned.ts";
 
 export interface Explanation {
   readonly reason: string;
@@ -123,7 +128,11 @@ function explainUnowned(
     }
     case "awaitOwner": {
       const wait = `${Math.ceil(verdict.waitMs / 1_000)}s`;
-      return say("awaitingOwner", `it waits up to ${wait} more for ${verdict.nodeId} to come back`);
+      const then = range.isPinned ? ", and then fails over to an in-sync copy" : "";
+      return say(
+        "awaitingOwner",
+        `it waits up to ${wait} more for ${verdict.nodeId} to come back${then}`,
+      );
     }
     case "apart": {
       const { node, suspects } = verdict;
@@ -141,16 +150,20 @@ function explainUnowned(
         `${suspicionText(suspects)}, so it waits up to ${wait} for an empty node`,
       );
     }
-    case "awaitData":
-      return say("awaitingData", awaitDataText(keyspace, verdict));
+    case "awaitData": {
+      const copies = awaitCopiesText(cluster, keyspace, range, verdict.nodeId);
+      return say("awaitingData", copies ?? awaitDataText(keyspace, verdict));
+    }
     case "dataUnknown":
       return say(
         "dataUnknown",
         "no record says which node has its data; grant it to that node with `cadastre grant`, or " +
           "accept the loss with `cadastre node re-onboard`",
       );
-    case "dataUntrusted":
-      return say("dataUntrusted", untrustedText(cluster, verdict.nodeId));
+    case "dataUntrusted": {
+      const copies = awaitCopiesText(cluster, keyspace, range, verdict.nodeId);
+      return say("dataUntrusted", copies ?? untrustedText(cluster, verdict.nodeId));
+    }
     case "anywhere": {
       const rules = forNewRanges(keyspace);
       const eligible = eligibleNodes(cluster, rules);
@@ -166,6 +179,30 @@ function explainUnowned(
       return say("noEligibleNode", `the only eligible node, ${only}, gave it up; start another`);
     }
   }
+}
+
+/**
+ * While another node than its last owner has an in-sync copy, no loss needs to be accepted.
+ * undefined: no other node has one.
+ */
+function awaitCopiesText(
+  { nodes }: ClusterView,
+  keyspace: KeyspaceView,
+  range: RangeView,
+  holderId: string,
+): string | undefined {
+  const ids = range.inSyncIds?.filter((nodeId) => !lacksData(range, nodeId)) ?? [];
+  if (ids.every((nodeId) => nodeId === holderId)) return undefined;
+  const states = ids.map((nodeId) => {
+    const node = nodes.get(nodeId);
+    const obstacle =
+      node === undefined || node.health === "down" ? "down" : obstacleOf(node, keyspace);
+    return `${nodeId} ${obstacle === undefined ? "cannot serve its copy" : OBSTACLES[obstacle]}`;
+  });
+  return (
+    `it waits for a node with an in-sync copy (${states.join(", ")}); ` +
+    `start or repair ${ids.join(" or ")}`
+  );
 }
 
 function untrustedText({ nodes }: ClusterView, nodeId: string): string {

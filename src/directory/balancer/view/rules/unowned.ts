@@ -162,7 +162,7 @@ function avoidSickHolder(
   return range.isPinned ? { kind: "failover", nodes: best } : { kind: "anywhere" };
 }
 
-function lacksData({ lostIds, untrustedNodeId }: RangeView, nodeId: string): boolean {
+export function lacksData({ lostIds, untrustedNodeId }: RangeView, nodeId: string): boolean {
   return nodeId === untrustedNodeId || lostIds?.includes(nodeId) === true;
 }
 
