@@ -195,7 +195,7 @@ test("a node that today's library has started goes back to the last release, and
   onTestFinished(() => cadastre.close());
   const nodes = new NodeGroup(cluster.endpoints, freshFolder(), counterNode());
   await nodes.start("a", TODAY);
-  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local" });
+  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local", replicas: 1 });
   const counters = new Counters();
   const send = throughRoutes(await cadastre.routes(SOLE));
   await counters.incrementEach(send);

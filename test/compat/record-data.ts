@@ -36,7 +36,7 @@ const SMALL_LOG = {
   CADASTRE_STORAGE_LOG_TRAILING_BYTES: "0",
 };
 const KEYSPACES = [
-  "local --data local --split-at g,m,t",
+  "local --data local --split-at g,m,t --replicas 1",
   "shared --data shared --split-at g,m,t",
   "none --data none --split-at g,m,t --mode affinity",
   "hashed --data none --kind hash --partitions 4",

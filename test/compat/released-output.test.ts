@@ -84,7 +84,7 @@ async function observe(build: Build): Promise<Observed> {
   const folder = freshFolder();
   const cluster = await DevCluster.start(build, path.join(folder, "dev"));
   const [node, router, routerHttp] = await freeAddresses(3);
-  await cluster.must("keyspace create fruit --split-at m --lease 5m");
+  await cluster.must("keyspace create fruit --split-at m --lease 5m --replicas 1");
   const map = path.join(folder, "map.jsonl");
   writeFileSync(map, '{"end": "k", "owner": "n2"}\n{"start": "k"}\n');
   const { ranges } = JSON.parse(await cluster.must("range list fruit -o json")) as {

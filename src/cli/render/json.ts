@@ -111,6 +111,7 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     ...mapSettings(({ byDefault }, name) => keyspace[name] ?? byDefault ?? null),
     splitBytes: String(keyspace.splitBytes ?? 0),
     ...(keyspace.pendingMinInSync ? { pendingMinInSync: keyspace.pendingMinInSync } : {}),
+    ...(keyspace.replicasUnstated === true && { replicasUnstated: true }),
     hasState: keyspace.hasState === true,
     isImporting: keyspace.isImporting === true,
     deleting: keyspace.deleting === true,

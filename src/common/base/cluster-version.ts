@@ -56,6 +56,8 @@ export const FIRST_FLEET_VERSION = 8;
 export const MARKED_LOOKUPS_VERSION = 9;
 /** From this version on, every proxy proves all that it forwards. */
 export const PROVEN_HOPS_VERSION = 9;
+/** From this version on, the ready store refuses writes to a keyspace that omits `replicas`. */
+export const STATED_REPLICAS_VERSION = 9;
 /** What this release's nodes report. It is not released yet, so it may still grow. */
 export const SUPPORTED_FLEET_VERSION: number = MARKED_LOOKUPS_VERSION;
 

@@ -8,6 +8,8 @@ export const REASSIGN_MS_MAX = 3_600_000;
 export const REPLICAS_MAX = 7;
 /** The longest that a keyspace's repair may wait for a node that is down. */
 export const REPAIR_AFTER_MS_MAX = 86_400_000;
+/** The replicas of a new keyspace with state, whose nodes have the only copies of its rows. */
+export const STATE_REPLICAS = 3;
 export const TENANT_FIELDS_MAX = 16;
 
 export type Placement = "manual" | "auto";
@@ -54,7 +56,7 @@ export interface BalanceSettings {
 /** The settings that a keyspace may be created with, and that an update may change. */
 export interface OptionalSettings
   extends PlacementSettings, CopySettings, TenantSettings, BalanceSettings {
-  /** Copies of each range, the owner's included. Default 1. */
+  /** Copies of each range, the owner's included. Default: 3 with state, and otherwise 1. */
   readonly replicas?: number | undefined;
 }
 
@@ -128,7 +130,7 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     values: COPY_COUNT,
     byDefault: 1,
     flag: "--replicas <n>",
-    help: "copies of each range, the owner's included (initially 1)",
+    help: "copies of each range, the owner's included (initially 3 with --state, otherwise 1)",
   },
   minInSync: {
     tag: 5,
@@ -179,6 +181,11 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
 };
 
 export const SETTING_NAMES = Object.keys(KEYSPACE_SETTINGS) as readonly SettingName[];
+
+/** The replicas of a new keyspace that does not state them (law 55). */
+export function defaultReplicas(hasState: boolean | undefined): number {
+  return hasState === true ? STATE_REPLICAS : 1;
+}
 
 /** The `minInSync` of a keyspace that gets this many replicas (law 57). Two have no default. */
 export function defaultMinInSync(replicas = 1): number | undefined {

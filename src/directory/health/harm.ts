@@ -68,6 +68,7 @@ const HARM_OF: Readonly<Record<ProblemKind, (typeof HARMS)[number]>> = {
   copiesMissing: "marginLost",
   backupsFail: "marginLost",
   minInSyncLow: "marginLost",
+  replicasLow: "marginLost",
   storeReplaced: "marginLost",
   headroomLow: "marginLost",
 

@@ -119,10 +119,14 @@ function checkFixedTerms(record: KeyspaceRecord, options: KeyspaceOptions): void
   ] as const;
   for (const [option, actual, wanted] of settings) {
     if (wanted === undefined || wanted === actual) continue;
+    const isUnstated = option === "replicas" && record.replicasUnstated === true;
+    const remedy = isUnstated
+      ? `run \`${commandLine("keyspace update", [record.name], { replicas: String(wanted) })}\``
+      : "change the option";
     throw localError(
       "ALREADY_EXISTS",
       `keyspace ${record.name} exists with ${option} ${actual}, not ${wanted}; ` +
-        "change the option, or use another name",
+        `${remedy}, or use another name`,
     );
   }
   const { minInSync = 1, name } = record;

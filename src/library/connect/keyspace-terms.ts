@@ -59,13 +59,15 @@ export interface KeyspaceOptions extends OptionalSettings {
   readonly leaseMs?: number | undefined;
   /**
    * Copies of each range, the owner's included, 1 to 7. The nodes need a mover. An existing
-   * keyspace must match, unless `keyspace update` has changed its number. Default: 1.
+   * keyspace must match, unless `keyspace update` has changed its number. Default: 3 with `state`.
+   * Otherwise 1, but `cadastre/level` takes writes only if the number is stated.
    */
   readonly replicas?: number | undefined;
   /**
    * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`. An
    * existing keyspace must have at least a value that is given. Default: 2 with three or more
-   * replicas. A new keyspace with two replicas must state it.
+   * replicas. A new keyspace with two replicas must state it. On `cadastre dev` and in a test
+   * cluster it is 1 if `replicas` is left out.
    */
   readonly minInSync?: number | undefined;
   /**
@@ -129,6 +131,10 @@ export async function warnOfUnappliedTerms(
     const isIdle = term === "repairAfterMs" && settings.replicas === 1;
     const remedy = isIdle ? "give the keyspace replicas first" : `run \`${update}\``;
     warn(`${option} ${termText(wanted)}`, termText(actual), remedy);
+  }
+  if (record.replicasUnstated === true && options.replicas === 1) {
+    const update = commandLine("keyspace update", [name], { replicas: 1 });
+    warn("replicas 1", "no stated number", `run \`${update}\``);
   }
   if (record.uncounted === true) return;
   // After a split or merge the first count is unknown, and more ranges than asked for are normal.

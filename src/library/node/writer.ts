@@ -14,7 +14,7 @@ export interface Writer {
   readonly contexts: readonly RequestContext[];
   readonly startMs: number;
   /** The records of the node that has admitted it. */
-  readonly keyspaces: Pick<KnownKeyspaces, "get"> | undefined;
+  readonly keyspaces: Pick<KnownKeyspaces, "get" | "refreshLater"> | undefined;
   readonly isSecret?: SecretCheck | undefined;
   /** Set when its handler starts. */
   readonly handler: RunningHandler | undefined;

@@ -31,6 +31,7 @@ const CONFIG: ServerConfig = {
   ...CONFIG_DEFAULTS,
   server: { id: SELF, dataDir: "memory" },
   listen: ADDRESSES,
+  development: true,
   cluster: {
     name: "test",
     id: "7e57".repeat(8),

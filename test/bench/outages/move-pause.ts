@@ -58,7 +58,7 @@ async function prepare(
   const folder = temporaryFolder(KEYSPACE, cleanups);
   const fleet = new LocalFleet({ endpoints, keyspace: KEYSPACE, folder });
   onEnd(() => cadastre.close().then(() => fleet.close()));
-  await cadastre.ensureKeyspace(KEYSPACE, { kind: "range", data: "local" });
+  await cadastre.ensureKeyspace(KEYSPACE, { kind: "range", replicas: 1 });
   const port = await freeBasePort([0, 1]);
   await Promise.all([fleet.start("a", port), fleet.start("b", port + 1)]);
   const values = fleet.keyValues(await cadastre.client.routes({ keyspace: KEYSPACE }));

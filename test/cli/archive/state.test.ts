@@ -28,13 +28,14 @@ async function start(state = true, partitions = 1) {
   const world = new MoverWorld();
   world.cluster.transfers.intercept = (delivery) => world.fault(delivery) ?? delivery.deliver();
   const { directory, keyspaces } = keepState(world.cadastre.client);
-  await world.keyspace({ state, data: "local", partitions });
+  await world.keyspace({ state, data: "local", partitions, replicas: 1 });
   await world.grant(await world.start("a"));
   return {
     world,
     isMarked: async () => (await keyspaces.listKeyspaces({})).keyspaces[0]?.isImporting === true,
     mark: (isImporting: boolean) => keyspaces.updateKeyspace({ keyspace: "kv", isImporting }),
-    problems: async () => (await directory.getVerdict({})).problems,
+    problems: async () =>
+      (await directory.getVerdict({})).problems.filter(({ kind }) => kind !== "replicasLow"),
   };
 }
 

@@ -113,6 +113,15 @@ export const KEYSPACE_SCENARIOS: readonly Scenario[] = [
     claim: "ensureKeyspace with a higher minimum: it succeeds",
     play: (desk) => expectTwoDisks(desk, () => ensured(desk, { minInSync: 2 })),
   },
+  ...[1, 3].map((replicas): Scenario => ({
+    kind: "keyspace update --replicas",
+    claim: `ensureKeyspace with replicas ${replicas} that were left out at first: it succeeds`,
+    async play(desk) {
+      await desk.keyspace("--placement auto");
+      await desk.follow(await ensured(desk, { replicas }));
+      expect(await ensured(desk, { replicas })).toBe("");
+    },
+  })),
   ...UNAPPLIED.map((options): Scenario => ({
     kind: "keyspace update",
     claim: `ensureKeyspace did not apply ${JSON.stringify(options)}: it is applied`,

@@ -27,7 +27,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   "cluster replace": "integration/cli/manual",
   "completion fish": "cli/completion",
   "data abandon": "cli/archive/state",
-  "keyspace create --kind --placement --replicas --state": "integration/sidecar-state/sidecar",
+  "keyspace create --replicas --state": "integration/sidecar-state/sidecar",
   "data export --to": "integration/backup/data",
   dev: "integration/cli/dev",
   "dev restart": "integration/cli/dev-cluster",

@@ -125,7 +125,9 @@ try {
 
 /** Returns a function that increments the counters once more, and lists all their increments. */
 async function createSoleCopies(): Promise<() => Promise<Increment[]>> {
-  await cluster.must(`keyspace create ${SOLE} --kind hash --partitions 3 --placement auto`);
+  await cluster.must(
+    `keyspace create ${SOLE} --kind hash --partitions 3 --placement auto --replicas 1`,
+  );
   const [counters, send] = [new Counters(), throughRoutes(await cadastre.routes(SOLE))];
   await counters.incrementEach(send);
   return () => counters.incrementEach(send).then(() => counters.acknowledged);

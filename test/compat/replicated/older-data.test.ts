@@ -44,7 +44,7 @@ describe("release 0.4.0", () => testArchive(COUNTERS_DATA_0_4));
 test("the sole copies of a killed node of 0.3.0 open whole, also at the second start", async () => {
   const { cadastre, nodes } = await newCluster();
   await nodes.start("a", await releasedBuild("0.3.0"));
-  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local" });
+  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local", replicas: 1 });
   const [counters, send] = [new Counters(), throughRoutes(await cadastre.routes(SOLE))];
   await counters.incrementEach(send);
   for (let starts = 0; starts < 2; starts++) {

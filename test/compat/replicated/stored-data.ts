@@ -87,7 +87,7 @@ export function testArchive(data: string): void {
   test("an export archive loads into a new cluster with other bounds", async () => {
     const { cadastre, cluster, nodes } = await newCluster();
     await nodes.start("a");
-    await cadastre.ensureKeyspace("loaded", { partitions: 2, data: "local" });
+    await cadastre.ensureKeyspace("loaded", { partitions: 2, data: "local", replicas: 1 });
     await cluster.must("data import loaded --from", path.join(data, "export"));
     const counters = new Counters(expectedIn<Recorded>(data).increments);
     expect(await counters.faults(throughRoutes(await cadastre.routes("loaded")))).toEqual([]);
@@ -98,7 +98,7 @@ export function testStateArchive(data: string): void {
   test("an export archive with state loads into a new cluster, and its alarms fire", async () => {
     const { cadastre, cluster, nodes } = await newCluster();
     await nodes.start("a");
-    await cadastre.ensureKeyspace(VISITS, { partitions: 2, state: true });
+    await cadastre.ensureKeyspace(VISITS, { partitions: 2, state: true, replicas: 1 });
     await cluster.must(`data import ${VISITS} --from`, path.join(data, "export-state"));
     await assertStateWhole(await cadastre.routes(VISITS), there(expectedIn<Recorded>(data).visits));
   });

@@ -34,6 +34,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "cluster.id": "stored, else derived from name and servers",
   "cluster.servers": "this server alone",
   maxClusterVersion: "[no hold](../operate/back-up-and-upgrade.md#upgrade)",
+  development: "false",
   "nodes.expireAfterMs": "an hour after a clean stop, or when the registry is full",
   "limits.connectionsMax": "[by `ulimit -n`](limits.md#file-descriptors)",
 };

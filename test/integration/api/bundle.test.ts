@@ -84,7 +84,7 @@ describe.each([
       import { createServer } from "node:http";`;
     const body = `
       const [id, mover] = ["${format}", await openLevelStore("values")];
-      await cadastre.ensureKeyspace(id, { partitions: 1, leaseMs: 3000 });
+      await cadastre.ensureKeyspace(id, { partitions: 1, replicas: 1, leaseMs: 3000 });
       const options = { id, address: "127.0.0.1:${port}", keyspaces: [id], dataDir: id, mover };
       const threaded = cadastre.join({ ...options, renewalThread: true });
       await threaded.catch((error) => console.log(error.message));

@@ -167,7 +167,7 @@ test("a trace crosses HTTP and gRPC, and the handler runs inside the node's span
 
 test("routes.scan lists a hash keyspace over sockets, across a split", async () => {
   const [port = 0] = await freePorts(1);
-  await cadastre.ensureKeyspace("listed", { partitions: 2 });
+  await cadastre.ensureKeyspace("listed", { partitions: 2, replicas: 1 });
   const store = await openLevelStore(freshFolder());
   const node = await cadastre.join({
     id: "listed",

@@ -33,7 +33,7 @@ test("only an admin exports and imports, with a certificate or a token", async (
   const withToken = async (role: string): Promise<string[]> =>
     flagsOf({ ca: pki.ca, tokenFile: pki.write(await pki.token({ cadastre_role: role })) });
   const create = "--data local --placement auto --kind range";
-  await verbs.must(`keyspace create kv ${create} --split-at m`, ...asAdmin);
+  await verbs.must(`keyspace create kv ${create} --split-at m --replicas 1`, ...asAdmin);
   await verbs.must(
     `keyspace create copy ${create} --split-at c,t --replicas 2 --min-in-sync 1`,
     ...asAdmin,

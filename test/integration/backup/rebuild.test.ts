@@ -17,7 +17,8 @@ test("empty servers get no node and rotate no real backup, and a rebuild finds e
   const endpoints = real.servers.map(({ grpc }) => grpc);
   const verbs = new Verbs(BINARY, endpoints);
   const nodes = new NodeGroup(endpoints, folder);
-  const create = () => verbs.must("keyspace create demo --placement auto --split-at m");
+  const create = () =>
+    verbs.must("keyspace create demo --placement auto --split-at m --replicas 1");
   const backups = () => readdirSync(dir).filter((name) => /-s1-.*\.backup$/.test(name));
   const loseServers = async () => {
     for (const { id } of real.servers) await real.kill(id);

@@ -48,7 +48,7 @@ const BEFORE: readonly (readonly [RegExp, ...string[]])[] = [
   [/^demo http-node/, "keyspace create kv --data shared"],
   [
     /^(demo (put|get|load|node)|node run|data|watch|keyspace delete)/,
-    "keyspace create demo --placement auto",
+    "keyspace create demo --placement auto --replicas 1",
   ],
   [/^(demo (put|get|load)|data)/, "demo node n1 --listen 127.0.0.1:7601 --data-dir n1"],
   [/^(demo (put|get|load)|data)/, "demo put apple red"],

@@ -14,7 +14,7 @@ test("a skewed `demo load` leads to splits and moves, and no request fails", asy
   const { endpoints } = cluster;
   const cadastre = connect(endpoints);
   onTestFinished(() => cadastre.close());
-  await cadastre.ensureKeyspace("kv", { kind: "range" });
+  await cadastre.ensureKeyspace("kv", { kind: "range", replicas: 1 });
   const fleet = new LocalFleet({ endpoints, keyspace: "kv", folder: freshFolder() });
   onTestFinished(() => fleet.close());
   await Promise.all((await freePorts(3)).map((port, at) => fleet.start(`n${at}`, port)));

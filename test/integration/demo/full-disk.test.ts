@@ -71,7 +71,7 @@ test("a demo node outlives a full disk, and loses no write", async (context) => 
     await fleet.close();
     await cadastre.close();
   });
-  await cadastre.ensureKeyspace("kv", { kind: "range" });
+  await cadastre.ensureKeyspace("kv", { kind: "range", replicas: 1 });
   await fleet.start("a", there((await freePorts(1))[0]));
   const values = fleet.keyValues(await cadastre.client.routes({ keyspace: "kv" }));
   await values.put("first", "1", { clientId: "c", sequence: 1 });

@@ -16,7 +16,7 @@ test("after a skewed `demo load`, `top keys` names the hottest key through any s
   const { endpoints } = cluster;
   const cadastre = connect(endpoints);
   onTestFinished(() => cadastre.close());
-  await cadastre.ensureKeyspace("kv", { kind: "range", splitAt: ["i", "r"] });
+  await cadastre.ensureKeyspace("kv", { kind: "range", splitAt: ["i", "r"], replicas: 1 });
   const fleet = new LocalFleet({ endpoints, keyspace: "kv", folder: freshFolder() });
   onTestFinished(() => fleet.close());
   const ports = await freePorts(3);

@@ -29,7 +29,7 @@ test("a range of 1 GB moves whole, in bounded memory", async () => {
   const verbs = new Verbs(BINARY, endpoints);
   const cadastre = connect(endpoints);
   onTestFinished(() => cadastre.close());
-  await verbs.must("keyspace create kv --data local --placement manual");
+  await verbs.must("keyspace create kv --data local --placement manual --replicas 1");
   const fleet = new LocalFleet({ endpoints, keyspace: "kv", folder: freshFolder() });
   onTestFinished(() => fleet.close());
   const ports = await freePorts(2);

@@ -30,7 +30,7 @@ beforeAll(async () => {
   cluster = await RealCluster.start(1);
   directory = connect(cluster.endpoints);
   address = await freeAddress();
-  await cluster.inProcessVerbs.must("keyspace create hashed --kind hash --lease 1m");
+  await cluster.inProcessVerbs.must("keyspace create hashed --kind hash --lease 1m --replicas 1");
   connection = connectNode(cluster.endpoints);
   const options = {
     id: "n1",

@@ -45,7 +45,11 @@ async function startNode(options: Partial<JoinOptions> = {}) {
   const cluster = createTestCluster();
   onTestFinished(() => cluster.close());
   const cadastre = withSockets(() => cluster.connect());
-  await cadastre.ensureKeyspace("kv", { partitions: 1, data: options.mover ? "local" : "shared" });
+  await cadastre.ensureKeyspace("kv", {
+    partitions: 1,
+    replicas: 1,
+    data: options.mover ? "local" : "shared",
+  });
   const { address, server } = await listen();
   const node = await cadastre.join({ id: "a", address, dataDir: "a", ...options });
   node.on("warning", () => {});

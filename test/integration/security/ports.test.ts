@@ -70,7 +70,7 @@ async function startAll(hasTls: boolean) {
   const { launcher, servers } = there(readClusterFile(path.join(cwd, "dev")));
   const server = there(servers[0]);
   env["CADASTRE_ENDPOINTS"] = server.grpc;
-  await outputOf(run(`keyspace create kept --data local${as("admin")}`));
+  await outputOf(run(`keyspace create kept --data local --replicas 1${as("admin")}`));
   await outputOf(run(`keyspace create web --kind hash --data none --placement auto${as("admin")}`));
   const listener = async (line: string, ready: string, ...more: string[]) => {
     const [listen, own] = [await freeAddress(), await freeAddress()];

@@ -19,7 +19,7 @@ let keyspaceCount = 0;
 
 afterEach(cleanUp);
 
-async function newKeyspace(flags = "--state"): Promise<string> {
+async function newKeyspace(flags = "--state --replicas 1"): Promise<string> {
   const name = `ks${++keyspaceCount}`;
   await verbs.must(
     `keyspace create ${name} --kind hash --data local --placement auto --partitions 1 ${flags}`,

@@ -13,7 +13,7 @@ async function served() {
   const cluster = createTestCluster();
   onTestFinished(() => cluster.close());
   const cadastre = cluster.connect();
-  await cadastre.ensureKeyspace("kv", { partitions: 2 });
+  await cadastre.ensureKeyspace("kv", { partitions: 2, replicas: 1 });
   const options = { id: "a", address: "a:80", dataDir: "a", deduplication: { maxBytes: 1 } };
   const node = await cadastre.join({ keyspaces: "all", ...options, mover: store });
   const warnings: string[] = [];

@@ -21,7 +21,7 @@ export class LevelWorld extends World {
     const world = new LevelWorld();
     waitForDisks(world);
     const kind = terms.partitions === undefined ? "range" : "hash";
-    await world.keyspace({ kind, data: "local", ...terms });
+    await world.keyspace({ kind, data: "local", replicas: 1, ...terms });
     for (const [at, store] of stores.entries()) await world.#serve(ids.charAt(at), store);
     await world.grant(world.node("a"));
     await world.inSync(terms.replicas ?? 0);

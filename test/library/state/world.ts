@@ -35,7 +35,7 @@ export class StateWorld extends World {
     for (const _ of ids) stores.push(kind === "level" ? await open() : new MemoryStore());
     const world = new StateWorld();
     if (kind === "level") waitForDisks(world);
-    await world.keyspace({ data: "local", state: true, partitions: 1, ...terms });
+    await world.keyspace({ data: "local", state: true, partitions: 1, replicas: 1, ...terms });
     for (const [at, store] of stores.entries()) await world.serve(ids.charAt(at), store);
     await world.grant(world.node("a"));
     await world.inSync(terms.replicas ?? 0);

@@ -152,6 +152,7 @@ export function writeServerConfigs(
       cluster: { name: marker.name, id: marker.clusterId, servers },
       http: { allowedHosts },
       shards: marker.shards,
+      development: true,
       log: { level: "info", format },
       tls: files && { ca: literal(files.ca), cert: literal(files.cert), key: literal(files.key) },
     });

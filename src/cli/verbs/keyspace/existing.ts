@@ -62,7 +62,11 @@ function checkExisting(found: KeyspaceRecord, given: GivenOptions): void {
   ] as const;
   for (const [flag, actual, wanted] of fixed) {
     if (wanted === undefined || wanted === actual) continue;
-    throw conflict(`exists with ${flag} ${actual}`, "change the option, or use another name");
+    const isUnstated = flag === "--replicas" && found.replicasUnstated === true;
+    const remedy = isUnstated
+      ? `run \`${commandLine("keyspace update", [name], { replicas: Number(wanted) })}\``
+      : "change the option";
+    throw conflict(`exists with ${flag} ${actual}`, `${remedy}, or use another name`);
   }
   if (given["state"] === true && found.hasState !== true)
     throw conflict("exists without --state", "leave the option out, or use another name");

@@ -3,7 +3,11 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { chosenSettings, givenSettings } from "../../../common/base/keyspace-settings.ts";
+import {
+  chosenSettings,
+  defaultReplicas,
+  givenSettings,
+} from "../../../common/base/keyspace-settings.ts";
 import { partitionBounds, PARTITIONS_MAX } from "../../../common/keys/partitions.ts";
 import { type HashFunction, isHashed } from "../../../common/keys/position.ts";
 import type {
@@ -151,7 +155,12 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
         .choices(["none", "shared", "local"])
         .default("local"),
     )
-    .option("--state", "give each key durable rows and an alarm; needs --kind hash")
+    .addOption(
+      new Option(
+        "--state",
+        "give each key durable rows and an alarm; implies --kind hash and --placement auto",
+      ).implies({ kind: "hash", placement: "auto" }),
+    )
     .addOption(
       new Option(
         "--split-at <keys>",
@@ -320,19 +329,27 @@ function settingsOf(name: string, options: CreateOptions): Settings {
   if (options.state && (kind !== "hash" || hashFunction === "given" || data !== "local")) {
     throw usageError(
       "--state: only for hashed keys and local data",
-      "give --kind hash, and neither --hash-function given nor another --data",
+      "give neither --kind range, --hash-function given nor another --data",
     );
   }
   balancing.checkPlacement(options, placement?.placement);
   if (options.splitAbove && options.balanceBy !== "load") {
     throw usageError("--split-above: only with balancing by load", "add --balance-by load");
   }
-  const { replicas = 1 } = options;
+  if (options.state && mode !== "exclusive" && options.replicas === undefined) {
+    throw usageError(
+      "--state: its three replicas need --mode exclusive",
+      "leave --mode out, or accept one copy with --replicas 1",
+    );
+  }
+  const { replicas = defaultReplicas(options.state) } = options;
   if (replicas > 1 && (data !== "local" || mode !== "exclusive")) {
     throw usageError("--replicas: only with --data local and --mode exclusive", "leave it out");
   }
   return {
     ...chosenSettings(settingsOfFlags(options)),
+    // A 1 that is stated differs from the default.
+    ...givenSettings({ replicas: options.replicas }),
     ...copies.settingsOf(options, replicas),
     ...(options.shard === undefined ? {} : { shard: options.shard }),
     ...(options.state && { hasState: true }),

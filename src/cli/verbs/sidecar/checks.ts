@@ -12,7 +12,6 @@ import { CliError, usageError } from "../../messages/failure.ts";
 import { memoryModeOf } from "../../sidecar/memory/modes.ts";
 import type { SidecarFlags } from "./flags.ts";
 
-const STATE_REPLICAS = 3;
 const STATE_FLAGS = [
   ["--replicas", "replicas"],
   ["--transfer-port", "transferPort"],
@@ -161,7 +160,7 @@ export function checkServable(record: KeyspaceRecord, terms: NewKeyspace = {}): 
 
 /** The options with which a sidecar creates its keyspace. Two replicas have no safe minimum. */
 export function keyspaceOptionsOf(name: string, terms: NewKeyspace): KeyspaceOptions {
-  const { replicas = STATE_REPLICAS, state } = terms;
+  const { replicas, state } = terms;
   if (state !== true) return { data: "none" };
   if (replicas !== 2) return { state, replicas };
   throw usageError(
@@ -170,13 +169,10 @@ export function keyspaceOptionsOf(name: string, terms: NewKeyspace): KeyspaceOpt
   );
 }
 
-function createCommand(
-  name: string,
-  { replicas = STATE_REPLICAS, state }: NewKeyspace = {},
-): string {
+function createCommand(name: string, { replicas, state }: NewKeyspace = {}): string {
   const line =
     state === true
-      ? commandLine("keyspace create", [name], { kind: "hash", placement: "auto", replicas, state })
+      ? commandLine("keyspace create", [name], { state, ...(replicas && { replicas }) })
       : commandLine("keyspace create", [name], { kind: "hash", data: "none", placement: "auto" });
   return `\`${line}\``;
 }

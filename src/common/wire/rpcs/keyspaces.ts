@@ -8,6 +8,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import {
   type BalanceBy,
   chosenSettings,
+  defaultReplicas,
   givenSettings,
   mapSettings,
   type OptionalSettings,
@@ -98,6 +99,8 @@ export interface KeyspaceRecord extends Omit<OptionalSettings, "placement" | "ba
   readonly replicas?: number | undefined;
   /** An update has changed `replicas` since the keyspace was created. */
   readonly replicasUpdated?: boolean | undefined;
+  /** It has one copy because `replicas` was left out, so `cadastre/level` refuses its writes. */
+  readonly replicasUnstated?: boolean | undefined;
   /** `minInSync` is raised to this once no copy is missing. */
   readonly pendingMinInSync?: number | undefined;
   /** Each key has rows and an alarm: `context.state`. Fixed at creation. Absent: false. */
@@ -205,6 +208,7 @@ const listedKeyspace: Codec<ListedKeyspace> = message({
   partitions: optional(uint32()),
   uncounted: flag,
   replicasUpdated: flag,
+  replicasUnstated: flag,
   pendingMinInSync: optional(uint32()),
   hasState: flag,
   isImporting: flag,
@@ -217,6 +221,8 @@ export interface CreateKeyspaceRequest extends OptionalSettings {
   readonly shard?: GroupId | undefined;
   /** Each key has rows and an alarm. It needs local data, and keys that are hashed. */
   readonly hasState?: boolean | undefined;
+  /** `replicas` holds the default of a keyspace with state. The client sets both. */
+  readonly replicasUnstated?: boolean | undefined;
   readonly requestId: RequestId;
   readonly name: string;
   readonly kind: KeyspaceKind;
@@ -259,14 +265,16 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         splitKeys: optional(splitKeys),
         shard: optional(uint32()),
         hasState: flag,
+        replicasUnstated: flag,
       }),
-      (request) => {
+      (given) => {
+        const request = withDefaultReplicas(given);
         if ((request.kind === "hash") !== (request.hashFunction !== undefined)) {
           return new Flaw("goes with kind HASH, and only with it", "hash_function");
         }
         const mayReplicate = request.dataKind === "local" && request.leaseMode === "exclusive";
         if ((request.replicas ?? 1) > 1 && !mayReplicate) {
-          return new Flaw("above 1 needs local data and exclusive leases", "replicas");
+          return stateFlaw(request) ?? replicasFlaw(request);
         }
         if ((request.minInSync ?? 1) > (request.replicas ?? 1)) {
           const problem = `is above replicas (${request.replicas ?? 1}); lower it, or add replicas`;
@@ -287,8 +295,25 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
       },
     ),
     answer: keyspaceAnswer,
+    complete: withDefaultReplicas,
   },
 );
+
+/** Clients and servers both apply it, so the default holds if either of them is of 0.7.0. */
+function withDefaultReplicas<Request extends Omit<CreateKeyspaceRequest, "requestId">>(
+  request: Request,
+): Request {
+  if (request.hasState !== true || request.replicas) return request;
+  return { ...request, replicas: defaultReplicas(true), replicasUnstated: true };
+}
+
+function replicasFlaw({ replicasUnstated }: CreateKeyspaceRequest): Flaw {
+  const problem =
+    replicasUnstated === true
+      ? "is 3 with state, which needs exclusive leases; use those, or state 1 to keep one copy"
+      : "above 1 needs local data and exclusive leases";
+  return new Flaw(problem, "replicas");
+}
 
 /** With `placement` all three settings are replaced, and a lease duration of 0 keeps the terms. */
 export interface UpdateKeyspaceRequest extends OptionalSettings {

@@ -34,6 +34,7 @@ import type { Handler, Serving } from "../../server/features/serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
 import { alarmFindings, FAILING_ALARMS, type NodeAlarms } from "./failing-alarms.ts";
 import { hasDrainedNode, IDLE_NODES, idleFindings, type IdleNodes } from "./idle-nodes.ts";
+import { lowReplicaFindings } from "./low-replicas.ts";
 import { nodeCertificateFindings } from "./node-certificates.ts";
 import { NODE_STATES, nodeHealths } from "./node-findings.ts";
 import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
@@ -71,6 +72,7 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
   findings.push(...registryFindings(root), ...lowMinimumFindings(root), ...certificates);
+  findings.push(...lowReplicaFindings(root));
   findings.push(...flushFindings(parts.flatMap(({ kept }) => kept)));
   findings.push(...alarmFindings(parts.flatMap(({ alarms }) => alarms)), ...importFindings(root));
   if (parts.length === answers.length) findings.push(...idleFindings(parts));

@@ -12,6 +12,7 @@ export type Notice =
   | "cpuLow"
   | "headroomLow"
   | "drainBlocked"
+  | "replicasLow"
   | "rangesUneven"
   | "rangesUngranted"
   | "nodeIdle"
@@ -50,6 +51,11 @@ export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
     "notice",
     `node ${subject} keeps ${counted(count, "range")} of ${keyspace} that no other node may take`,
     "start another storage node",
+  ],
+  replicasLow: ({ subject }) => [
+    "notice",
+    `keyspace ${subject}: one lost disk loses data`,
+    `keep three copies with \`${commandLine("keyspace update", [subject], { replicas: 3 })}\``,
   ],
   rangesUneven: ({ count, subject }) => [
     "notice",

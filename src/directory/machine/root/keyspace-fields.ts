@@ -38,6 +38,7 @@ export const keyspaceFieldsCodec: Codec<KeyspaceFields> = tagged<KeyspaceFields>
   pendingMinInSync: [172, uint],
   hasState: [173, bool],
   isImporting: [174, bool],
+  isOneCopyStated: [175, bool],
 });
 
 function codecOf(values: SettingValues): Codec<unknown> {

@@ -147,7 +147,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           }),
         },
       ],
-      asRequested: (command) => inReleasedForm({ ...command, avoided: undefined }),
+      asRequested: (command) => asRequested({ ...command, avoided: undefined }),
       apply: createKeyspace,
     },
     markKeyspaceReady: { tag: 3, fields: struct({ keyspaceId: uint }), apply: markKeyspaceReady },
@@ -163,7 +163,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           fields: struct({ ...update, defersMinimum: bool }),
         },
       ],
-      asRequested: (command) => inReleasedForm({ ...command, defersMinimum: undefined }),
+      asRequested: (command) => asRequested({ ...command, defersMinimum: undefined }),
       apply: updateKeyspace,
     },
     raiseMinInSync: {
@@ -202,6 +202,12 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
   },
   tables: KEYSPACE_TABLES,
 };
+
+/** A server adds `isOneCopyStated` by the cluster's versions, which may rise before a retry. */
+function asRequested<Command extends CreateKeyspace | UpdateKeyspace>(command: Command): Command {
+  const fields = command.fields && { ...command.fields, isOneCopyStated: undefined };
+  return inReleasedForm({ ...command, fields });
+}
 
 function createKeyspace(
   state: RootState,

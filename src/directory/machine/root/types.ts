@@ -110,6 +110,11 @@ export interface KeyspaceFields extends StoredSettings {
   readonly pendingMinInSync?: number | undefined;
   /** Each key has rows and an alarm. Fixed at creation. From cluster version 8. */
   readonly hasState?: boolean | undefined;
+  /**
+   * Whether a caller has asked for one copy of local data. It counts only while there is one, and
+   * is unknown for a keyspace from before fleet version 9 (decision 0157). From cluster version 9.
+   */
+  readonly isOneCopyStated?: boolean | undefined;
   /** An import of data has begun and not finished. In an update, false ends it. */
   readonly isImporting?: boolean | undefined;
 }

@@ -72,6 +72,7 @@ export function completeConfig(
     shardReplicas: merged.shardReplicas,
     splitAboveRanges: merged.splitAboveRanges,
     ...(merged.maxClusterVersion && { maxClusterVersion: merged.maxClusterVersion }),
+    ...(merged.development === true && { development: true }),
     http: { ...merged.http, ownHosts: hostsIn([addresses, ...servers]) },
     insecure: merged.insecure,
     limits: merged.limits,

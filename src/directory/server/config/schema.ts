@@ -36,6 +36,7 @@ export interface MergedConfig {
   readonly splitAboveRanges: number;
   readonly shardReplicas: number;
   readonly maxClusterVersion?: number;
+  readonly development?: boolean;
   readonly limits: ClientLimits;
   readonly nodes: NodeSettings;
   readonly backup: BackupSettings;
@@ -139,6 +140,8 @@ export interface ServerConfig {
   readonly shardReplicas?: number;
   /** The cluster version does not rise above it while this server is a member. */
   readonly maxClusterVersion?: number;
+  /** All runs on one machine, so a keyspace that omits `replicas` takes writes on one node. */
+  readonly development?: boolean;
   /** `ownHosts` are the names in this configuration, which `status` and the console show. */
   readonly http?: HttpSettings & { readonly ownHosts?: readonly string[] };
   readonly limits?: ClientLimits;
@@ -285,6 +288,7 @@ const schema = z.strictObject({
   splitAboveRanges: z.int().min(0),
   // A higher number would hold nothing, and its author would find out only when rolling back.
   maxClusterVersion: z.int().min(FIRST_VERSION).max(SUPPORTED_VERSION).exactOptional(),
+  development: z.boolean().exactOptional(),
   limits: limitsSchema,
   insecure: insecureSchema,
   credentials: z.string().min(1).exactOptional(),

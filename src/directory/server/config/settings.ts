@@ -64,6 +64,11 @@ export const SETTINGS: readonly Setting[] = [
     "max-cluster-version",
   ),
   setting(
+    "development",
+    "yaml",
+    "true: as `cadastre dev`, acknowledge state on one disk by default",
+  ),
+  setting(
     "nodes.expireAfterMs",
     "number",
     "remove storage nodes that have had no session for this long; 0: never",

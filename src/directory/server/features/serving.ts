@@ -37,6 +37,8 @@ export interface Serving extends CallHost {
 /** What a server knows of itself and of the others without its groups. */
 export interface ClusterFacts {
   readonly clusterName: string;
+  /** The server's setting `development`. */
+  readonly isDevelopment?: boolean | undefined;
   readonly productVersion: string;
   readonly uptimeMs: () => number;
   readonly servers: () => readonly api.ServerStatus[];

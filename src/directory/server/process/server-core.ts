@@ -279,6 +279,7 @@ export function clusterFactsOf(
     }));
   return {
     clusterName: cluster.name,
+    isDevelopment: config.development,
     productVersion: options.productVersion,
     tls: options.tls,
     exposure: config.exposure,

@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
+import { STATE_REPLICAS } from "../../../common/base/keyspace-settings.ts";
 import { spanContains } from "../../../common/base/span.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { Clock } from "../../client/ports.ts";
@@ -35,7 +36,7 @@ export interface WriteFenceParts {
   readonly mover: Pick<Mover, "handlers" | "owned">;
   readonly holdings: Holdings;
   readonly life: Pick<RangeLife, "owns">;
-  readonly keyspaces: Pick<KnownKeyspaces, "get">;
+  readonly keyspaces: Pick<KnownKeyspaces, "get" | "refreshLater">;
   readonly clock: Clock;
   readonly stopped: AbortSignal;
 }
@@ -155,23 +156,40 @@ export function fenceWrite(
   synced: Promise<unknown>,
 ): void {
   if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
-  checkLocal(write, fence);
+  checkKeyspace(write, fence);
   fence?.admit(write, synced);
 }
 
-/** Throws if the keyspace's ranges change owner without their data (law 57). */
-function checkLocal({ namespace, writers }: Write, fence: WriteFence | undefined): void {
+/** Throws if the keyspace could lose the write, and nobody has agreed to that (laws 55 and 57). */
+function checkKeyspace({ namespace, writers }: Write, fence: WriteFence | undefined): void {
   const name = keyspaceOf(namespace);
-  const { dataKind = "local" } = (writers[0] ?? fence)?.keyspaces?.get(name) ?? {};
-  if (dataKind === "local") return;
-  const message =
-    `the store takes no write to keyspace ${name}, because its data is "${dataKind}", so its ` +
-    'ranges move without their keys; use a keyspace with data "local", and bring the stored keys ' +
-    `along with \`${commandLine("data export", [name], { to: "FOLDER" })}\` and \`data import\``;
+  const keyspaces = (writers[0] ?? fence)?.keyspaces;
+  const { dataKind = "local", replicasUnstated = false } = keyspaces?.get(name) ?? {};
+  if (dataKind === "local" && !replicasUnstated) return;
+  // Nothing tells a node that an update has stated the replicas.
+  if (replicasUnstated) void keyspaces?.refreshLater();
+  const why = replicasUnstated ? unstatedText(name) : notLocalText(name, dataKind);
+  const message = `the store takes no write to keyspace ${name}, because ${why}`;
   // INVALID tells the client that nothing was applied.
   throw writers.some((one) => one.hasWritten)
     ? new Error(message)
     : new Rejection("INVALID", message);
+}
+
+function unstatedText(name: string): string {
+  const update = commandLine("keyspace update", [name], { replicas: STATE_REPLICAS });
+  return (
+    "it was created without the option replicas, so one lost disk would lose its data; run " +
+    `\`${update}\`, or accept one copy with --replicas 1`
+  );
+}
+
+function notLocalText(name: string, dataKind: string): string {
+  return (
+    `its data is "${dataKind}", so its ranges move without their keys; use a keyspace with ` +
+    'data "local", and bring the stored keys along with ' +
+    `\`${commandLine("data export", [name], { to: "FOLDER" })}\` and \`data import\``
+  );
 }
 
 /** A store's own calls would bypass the keys' turns and versions, and misread their entries. */

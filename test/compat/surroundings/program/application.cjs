@@ -34,7 +34,7 @@ exports.run = async function run({ connect, openLevelStore }, timers) {
     return routes;
   };
   await cadastre.ensureKeyspace("memory", { ...ONE_RANGE, data: "none" });
-  await cadastre.ensureKeyspace("disk", { ...ONE_RANGE, data: "local" });
+  await cadastre.ensureKeyspace("disk", { ...ONE_RANGE, data: "local", replicas: 1 });
   await cadastre.ensureKeyspace("rooms", { ...ONE_RANGE, data: "none" });
 
   const level = await openLevelStore(`${folder}/disk/values`);

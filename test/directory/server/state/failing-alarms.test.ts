@@ -16,7 +16,7 @@ async function start() {
   const placed = new VirtualNodes({ count: 3 });
   const { directory, keyspaces } = keepState(placed.client);
   await placed.join("a");
-  await placed.create({ state: true, data: "local", partitions: 2 });
+  await placed.create({ state: true, data: "local", partitions: 2, replicas: 1 });
   await placed.until({ a: 2 });
   const key = Uint8Array.of(0x80, 0, 0, 0, 0, 0, 0, 0);
   await placed.run(keyspaces.splitShard({ keyspace: "kv", key, enable: true }));

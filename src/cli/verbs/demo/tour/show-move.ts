@@ -38,7 +38,7 @@ export interface MoveStage {
 export async function showMove(stage: MoveStage, leaseMs: number): Promise<Writers> {
   const { cadastre, localFleet: fleet, localPort, say } = stage;
   const { client } = cadastre;
-  await cadastre.ensureKeyspace(LOCAL_KEYSPACE, { kind: "range", data: "local", leaseMs });
+  await cadastre.ensureKeyspace(LOCAL_KEYSPACE, { kind: "range", replicas: 1, leaseMs });
   say("\nStarting storage nodes x and y, which keep their values on their own disks.");
   await Promise.all([fleet.start("x", localPort), fleet.start("y", localPort + 1)]);
   const values = fleet.keyValues(await client.routes({ keyspace: LOCAL_KEYSPACE }));

@@ -3,6 +3,10 @@
  * finished by the root's leader (duties.ts).
  */
 
+import {
+  FLEET_AWARE_VERSION,
+  STATED_REPLICAS_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import { stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import {
@@ -14,6 +18,7 @@ import {
 } from "../../../../common/base/keyspace-settings.ts";
 import { policyOf } from "../../../machine/root/state.ts";
 import type {
+  KeyspaceFields,
   KeyspaceRecord as RootKeyspace,
   StoredSettings,
 } from "../../../machine/root/types.ts";
@@ -92,11 +97,10 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
   const hasState = request.hasState || undefined;
-  const fields = { ...toStored(chosenSettings(withDefaultMinimum(request))), splitKeys, hasState };
-  // With two replicas, a minimum of 1 that was stated must differ from one that 0.6.0 assumed.
-  if (request.replicas === 2) fields.minInSync = request.minInSync;
-  const unfit = await refuseNewMinimum(groups, withDefaultMinimum(request), context);
+  const completed = withMinimum(groups, request);
+  const unfit = await refuseNewMinimum(groups, completed, context);
   if (unfit !== undefined) return failed(unfit);
+  const fields = { ...newFields(groups, completed), splitKeys, hasState };
   const dead = shardsInUse(groups.rootState).filter((shard) => lacksQuorum(groups, shard));
   const options = {
     avoided: dead.length > 0 ? dead : undefined,
@@ -124,6 +128,26 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
   return ok({ header, keyspace: toKeyspaceRecord(ready, parts.value), replayed });
 };
 
+/** On a cluster for development, a first program with state must run on one node (law 57). */
+function withMinimum(
+  { facts }: Serving,
+  request: api.CreateKeyspaceRequest,
+): api.CreateKeyspaceRequest {
+  const isRelaxed = facts.isDevelopment === true && request.replicasUnstated === true;
+  return isRelaxed ? request : withDefaultMinimum(request);
+}
+
+function newFields({ rootState }: Serving, request: api.CreateKeyspaceRequest): KeyspaceFields {
+  const { dataKind, minInSync, replicas } = request;
+  const fields = toStored(chosenSettings(request));
+  // With two replicas, a minimum of 1 that was stated must differ from one that 0.6.0 assumed.
+  if (replicas === 2) return { ...fields, minInSync };
+  // Nodes of 0.7.0 would store writes in the keyspace, and refuse them once they were upgraded.
+  const isHonoured = fleetVersionOf(rootState) >= STATED_REPLICAS_VERSION;
+  if (!isHonoured || dataKind !== "local" || (replicas ?? 1) > 1) return fields;
+  return { ...fields, isOneCopyStated: replicas === 1 && request.replicasUnstated !== true };
+}
+
 /** As a creation: recorded at the root, and waited for until it is in force in every span. */
 export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request, context) => {
   const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs, replicas } = request;
@@ -149,7 +173,9 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   const policy = given.placement && policyOf(given);
   // Either way to find a key's tenant replaces the other.
   const tenants = hasTenants(given) ? { tenantSeparator: "", tenantFields: 0 } : undefined;
-  const fields = { ...tenants, ...given, ...policy, isImporting };
+  const mayMark = dataKind === "local" && groups.rootState.version >= FLEET_AWARE_VERSION;
+  const isOneCopyStated = (mayMark && replicas === 1) || undefined;
+  const fields = { ...tenants, ...given, ...policy, isImporting, isOneCopyStated };
   const terms = { leaseDurationMs, renewIntervalMs };
   const command = { kind: "updateKeyspace", keyspaceId, ...terms, fields, defersMinimum } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
@@ -304,11 +330,13 @@ function toKeyspaceRecord(
     parts.reduce((total, part) => total + of(part), 0);
   const { placement, requiredLabels } = policyOf(keyspace);
   const chosen = chosenSettings({ ...keyspace, requiredLabels: fromLabels(requiredLabels) });
+  const isUnstated = keyspace.isOneCopyStated === false && keyspace.replicas === undefined;
   // A listing makes one for every keyspace, and a spread before so many fields takes 30 us.
   return Object.assign({ ...NO_SETTINGS }, chosen, settings, {
     placement,
     deleting: keyspace.isDeleting,
     replicasUpdated: keyspace.replicasRevision !== undefined || undefined,
+    replicasUnstated: isUnstated || undefined,
     pendingMinInSync: keyspace.pendingMinInSync,
     hasState: keyspace.hasState,
     isImporting: keyspace.isImporting,
