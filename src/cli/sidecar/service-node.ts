@@ -29,6 +29,7 @@ import {
 import { Untouched } from "./memory/untouched.ts";
 import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
+import { CatchUp, type CatchUpParts } from "./state/catch-up.ts";
 import type { KeptState } from "./state/kept-state.ts";
 import { ProxyCheck } from "./state/proxy-settings.ts";
 import { leaveMsOf, type StopTimes } from "./stop-budget.ts";
@@ -46,6 +47,7 @@ const BYPASS_EVERY_MS = 5_000;
 
 export interface ServiceNodeOptions extends MemoryOptions, StopTimes {
   readonly id: string;
+  readonly client: CatchUpParts["client"];
   readonly routing: ShardingOptions;
   /** host:port. It is needed unless there is a command. */
   readonly upstream?: string | undefined;
@@ -87,6 +89,7 @@ export class ServiceNode implements Backend {
   readonly #health: ServiceHealth;
   readonly #guard: MemoryGuard;
   readonly #proxyCheck: ProxyCheck;
+  readonly #catchUp: CatchUp | undefined;
   #hooks: Hooks | undefined;
   #state: KeptState | undefined;
   #node: StorageNode | undefined;
@@ -102,6 +105,7 @@ export class ServiceNode implements Backend {
     this.failed = new Promise((resolve) => (this.#fail = resolve));
     this.#options = options;
     this.#proxyCheck = new ProxyCheck({ ...options, isChild: command !== undefined });
+    this.#catchUp = options.state === true ? new CatchUp() : undefined;
     this.#mode = defined(memoryModeOf(options), "the flags say what the service keeps");
     this.#supervisor =
       command &&
@@ -176,6 +180,7 @@ export class ServiceNode implements Backend {
       mayTake: ({ fenceToken }) => guard.judge(fenceToken) === "send",
     });
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
+    this.#awaitCopies().catch(this.#fail);
     this.#report();
     if (this.#crash !== undefined && this.#isCrashEnded) this.#onCrashEnded();
     // Not before the join: a sidecar started twice by mistake must not reset the service.
@@ -190,6 +195,7 @@ export class ServiceNode implements Backend {
     const { keyspace } = this.#options.routing;
     return {
       problem: this.#problem,
+      copies: this.#catchUp,
       isHung: this.#health.hang !== undefined,
       restarts: { crash: this.#supervisor?.crashCount ?? 0, return: this.#guard.restartCount },
       ranges: () => this.#node?.ranges().filter((range) => range.keyspace === keyspace) ?? [],
@@ -218,6 +224,14 @@ export class ServiceNode implements Backend {
     // After a failed start the node is still running, and uses the store until it has left.
     await this.#node?.leave();
     await this.#state.close();
+  }
+
+  async #awaitCopies(): Promise<void> {
+    const { client, id: nodeId, logger, signal } = this.#options;
+    const world = { client, clock: systemClock, timers: systemTimers, signal };
+    const problem = await this.#catchUp?.run({ ...world, nodeId });
+    const remedy = "run `cadastre node can-stop` before you stop another sidecar";
+    if (problem !== undefined) logger.warn("readyWithoutCopies", { problem, remedy });
   }
 
   /** Only such a sidecar loads the ready store. */

@@ -14,6 +14,8 @@ const CUT_OFF = "it cannot reach owners that another proxy reaches; see `cadastr
 
 export interface ServiceFacts {
   readonly problem: string | undefined;
+  /** Why the copies of its state are not in sync yet after its start. */
+  readonly copies?: { readonly problem: string | undefined } | undefined;
   readonly isHung: boolean;
   readonly restarts: Readonly<Record<"crash" | "return", number>>;
   readonly ranges: () => readonly RangeFields[];
@@ -54,6 +56,7 @@ export function isReady(facts: FrontFacts): boolean {
 function readiness({ isStopping, service, stats }: FrontFacts): readonly HealthCheck[] {
   return [
     ...(service === undefined ? [] : [{ name: "service", problem: service.problem }]),
+    ...(service?.copies ? [{ name: "copies-in-sync", problem: service.copies.problem }] : []),
     { name: "has-map", problem: stats?.isReady ? undefined : "no map has been received yet" },
     { name: "reaches-owners", problem: stats?.isCutOff ? CUT_OFF : undefined },
     { name: "not-draining", problem: isStopping ? "the process is stopping" : undefined },

@@ -98,6 +98,7 @@ export function runSidecar(
     return new ServiceNode({
       ...timed,
       ...parts,
+      client: parts.cadastre.client,
       dataDir: node.dataDir,
       healthTimeoutMs: flags.healthTimeout,
       drainMs: flags.drain,

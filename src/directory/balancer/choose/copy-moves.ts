@@ -19,6 +19,8 @@ interface Intent {
   /** If this is undefined, a copy is added. */
   readonly fromNodeId: string | undefined;
   readonly isEmpty?: boolean;
+  /** The owner is stopping, and stays to send this copy. */
+  readonly isOwnerStaying?: boolean;
 }
 
 /** A move is "crowded" if it lacks only a free slot. */
@@ -60,7 +62,8 @@ export function moveTo(
   const { cause, fromNodeId, range } = intent;
   const { ownerId = "", rangeId } = range;
   const isSettling = range.move?.step === "settle" && cause !== "repair";
-  if (isSettling || !isIdle(draft, range, cause) || !hasSender(draft.copies, range)) return "stays";
+  const canSend = intent.isOwnerStaying === true || hasSender(draft.copies, range);
+  if (isSettling || !isIdle(draft, range, cause) || !canSend) return "stays";
   if (range.isDeletedAt(to.nodeId)) return "stays";
   const move = { reason: cause, rangeId, ownerId, fromNodeId, toNodeId: to.nodeId };
   const step = { kind: "move", ...move, ...(intent.isEmpty && { isEmpty: true }) } as const;

@@ -33,6 +33,10 @@ export interface NodeView {
   readonly isEstablished?: boolean;
   /** It drains only because its process is shutting down. */
   readonly isLeaving?: boolean;
+  /** Its place among the stopping nodes: the root's revision at which it began to stop. */
+  readonly stopRevision?: Revision | undefined;
+  /** It has reported that its stop can wait no longer. Only the leader knows. */
+  readonly isInHurry?: boolean;
   /** Its process can send and receive copies. */
   readonly hasMover?: boolean;
   /** Its store can serve keyspaces with state. */

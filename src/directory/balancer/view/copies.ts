@@ -58,6 +58,10 @@ export interface CopiedKeyspace {
   ownedBy(nodeId: string): Iterable<CopiedRange>;
   /** The ranges of which the node has a copy without owning them. */
   replicatedOn(nodeId: string): Iterable<CopiedRange>;
+  /** Those with an in-sync copy on the node, and fewer than `minInSync` working ones elsewhere. */
+  dependingOn(nodeId: string): Iterable<CopiedRange>;
+  /** The ranges that have gone on without the node's copy, whose data it still has. */
+  retiredFrom(nodeId: string): Iterable<CopiedRange>;
 }
 
 export interface CopiesView {
@@ -77,6 +81,8 @@ export interface CopiesView {
 export const COPY_TUNING = {
   /** How long a range waits for an intended replica to start, before another node stands in. */
   intendedWaitMs: 300_000,
+  /** A stop starts no copy for so long, because the other nodes may be about to stop too. */
+  stopGatherMs: 1_000,
   /** After so many copies that may go nowhere, balancing turns to the next node. */
   illegalMax: 32,
   /** After so many ranges whose best target has no free slot, a repair waits for the next plan. */

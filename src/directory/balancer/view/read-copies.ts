@@ -10,7 +10,12 @@ import { isDeleting } from "../../machine/shard/moves/copies.ts";
 import { isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover, type MoveRecord, movesOwner } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
-import type { RangeRecord, RangeSlot, RangeStatus } from "../../machine/shard/types.ts";
+import type {
+  RangeRecord,
+  RangeReplica,
+  RangeSlot,
+  RangeStatus,
+} from "../../machine/shard/types.ts";
 import type { ClusterView, KeyspaceView, RangeView } from "./cluster.ts";
 import { TUNING } from "../tuning.ts";
 import { clusterView, rangeView, type ViewSource } from "./read-cluster.ts";
@@ -105,6 +110,8 @@ class Ranges {
       withStandIns: mayHaveStandIns ? this.#search(keyspace, "standIns", hasStandIn) : [],
       ownedBy: (nodeId) => this.#all(view.rangesOf(nodeId)),
       replicatedOn: (nodeId) => this.#replicas(keyspace, listed.get(nodeId) ?? [], nodeId),
+      dependingOn: (nodeId) => this.#depending(keyspace, view, listed.get(nodeId) ?? [], nodeId),
+      retiredFrom: (nodeId) => this.#retired(keyspace, nodeId),
     };
   }
 
@@ -206,6 +213,34 @@ class Ranges {
       if (slot === undefined) continue;
       const range = this.of(rangeView(this.#source, keyspace, slot));
       if (range.ownerId !== nodeId && range.copyIds.includes(nodeId)) yield range;
+    }
+  }
+
+  *#depending(
+    keyspace: Keyspace,
+    view: KeyspaceView,
+    ids: Iterable<string>,
+    nodeId: string,
+  ): Generator<CopiedRange> {
+    const { moves, rangesById } = this.#source.shard;
+    const isOther = (copy: RangeReplica): boolean =>
+      copy.inSync && copy.nodeId !== nodeId && isUsable(this.#cluster.nodes.get(copy.nodeId), view);
+    for (const rangeId of ids) {
+      const slot = rangesById.get(rangeId);
+      if (slot === undefined) continue;
+      const hasEnough = slot.status.replicas.filter(isOther).length >= (view.minInSync ?? 1);
+      if (hasEnough && !moves.stalls.has(rangeId)) continue;
+      const range = this.of(rangeView(this.#source, keyspace, slot));
+      if (range.copyIds.includes(nodeId)) yield range;
+    }
+  }
+
+  *#retired(keyspace: Keyspace, nodeId: string): Generator<CopiedRange> {
+    const { moves, rangesById } = this.#source.shard;
+    for (const [rangeId, copies] of moves.retired.entries()) {
+      const slot = copies.some((one) => one.nodeId === nodeId) && rangesById.get(rangeId);
+      if (slot && slot.keyspaceId === keyspace.terms.keyspaceId)
+        yield this.of(rangeView(this.#source, keyspace, slot));
     }
   }
 

@@ -6,14 +6,18 @@
 import { OWN_TOOL_PROTOCOL } from "../../../common/base/cluster-version.ts";
 import { faultIn } from "../../../common/base/text/faults.ts";
 import { keepsState } from "../../machine/root/registry/state-keepers.ts";
+import { stopRevisionsOf } from "../../machine/root/registry/stop-order.ts";
 import { nodeProfile } from "../../machine/root/state.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import { hasCopiesProtocol, steppedDownAtMs } from "../../machine/shard/moves/in-sync.ts";
 import type { Session } from "../../machine/shard/state.ts";
 import { healthOf, type NodeSource } from "../observe/health.ts";
+import type { Readiness } from "../observe/readiness/readiness.ts";
 import { isSound } from "./rules/eligibility.ts";
 import type { NodeView } from "./cluster.ts";
 import { TUNING } from "../tuning.ts";
+
+type Reports = { readonly readiness?: Readiness | undefined };
 
 /** Whether the node has had a mover, and cannot keep copies now. */
 export function isAway(source: NodeSource, nodeId: string): boolean {
@@ -21,7 +25,7 @@ export function isAway(source: NodeSource, nodeId: string): boolean {
   return record ? !isSound(nodeView(source, record)) : false;
 }
 
-export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
+export function nodeView(source: NodeSource & Reports, record: NodeRecord): NodeView {
   const { blame, processes } = source.observations;
   const { nodeId, incarnation, dataUuid, capacity, labels } = record;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
@@ -59,7 +63,16 @@ export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
     member: isRegistered ? source.root.nodeMembers.get(nodeId) : run?.member,
     isEstablished: blame.isEstablished(nodeId),
   };
-  return Object.assign(down, process, moverView(source, session));
+  const stop = leaves ? stopView(source, nodeId) : undefined;
+  return Object.assign(down, process, moverView(source, session), stop);
+}
+
+function stopView({ readiness, root }: NodeSource & Reports, nodeId: string): Partial<NodeView> {
+  const report = readiness?.processes.get(nodeId)?.lastReport;
+  return {
+    stopRevision: stopRevisionsOf(root).get(nodeId),
+    isInHurry: report !== undefined && report.canPaceStop !== true,
+  };
 }
 
 function moverView(source: NodeSource, session: Session): Partial<NodeView> {

@@ -43,6 +43,7 @@ import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./command
 import { rebindingsOf } from "./rebinding.ts";
 import { REGISTER_NODE_FORMS, type RegisterNode } from "./registry/register-node.ts";
 import { stateKeepersOf, stateKeepersTable } from "./registry/state-keepers.ts";
+import { noteStop, stopRevisionsTable } from "./registry/stop-order.ts";
 import { storePositionsOf } from "./registry/store-positions.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
 import {
@@ -205,6 +206,7 @@ export const NODES: RootFeature<"nodes"> = {
     keyRulesTable,
     claimedRulesTable,
     stateKeepersTable,
+    stopRevisionsTable,
   ],
 };
 
@@ -381,6 +383,7 @@ function removeNode(
   overridesOf(state).delete(nodeId);
   state.nodes.delete(nodeId);
   state.nodeProfiles.delete(nodeId);
+  noteStop(state, nodeId, false);
   state.addressSequences.delete(nodeId);
   state.reportingNodes.delete(nodeId);
   state.nodeMembers.delete(nodeId);
@@ -410,6 +413,7 @@ function putProfile(state: RootState, nodeId: string, profile: NodeProfile): voi
   const isDefault = profile.keyspaces.length === 0 && !profile.isDrained && !profile.isLeaving;
   if (isDefault) state.nodeProfiles.delete(nodeId);
   else state.nodeProfiles.set(nodeId, profile);
+  noteStop(state, nodeId, profile.isLeaving);
 }
 
 /**

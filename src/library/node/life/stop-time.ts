@@ -62,6 +62,8 @@ export class StopTime {
     if (!this.hasBegun || !this.#participants.canFlush) return true;
     const leases = shards.flatMap(({ keeper }) => [...keeper.leases]);
     const rangeCount = leases.reduce((sum, { rangeIds }) => sum + rangeIds.size, 0);
-    return this.#clock.nowMs() + pace.expectedMs(rangeCount) < this.#flushedByMs;
+    return (
+      rangeCount === 0 || this.#clock.nowMs() + pace.expectedMs(rangeCount) < this.#flushedByMs
+    );
   }
 }

@@ -10,7 +10,8 @@ import {
   slowReceivers,
   workingIds,
 } from "../../view/rules/missing-copies.ts";
-import { mayReceive, receivers } from "../../view/rules/copy-targets.ts";
+import { heirsOf, mayReceive, receivers } from "../../view/rules/copy-targets.ts";
+import { canStay, rangesStayedFor } from "../../view/rules/stop-turns.ts";
 import { type CopiedKeyspace, COPY_TUNING, type RangeFilter } from "../../view/copies.ts";
 import type { Draft } from "../draft.ts";
 import type { NodeView } from "../../view/cluster.ts";
@@ -21,7 +22,34 @@ export function repairCopies(draft: Draft): void {
   draft.budget.startSearch();
   for (const keyspace of replicated) repairIn(draft, keyspace, "urgent");
   draft.budget.startSearch();
+  for (const keyspace of replicated) relieveStopping(draft, keyspace);
+  draft.budget.startSearch();
   for (const keyspace of replicated) repairIn(draft, keyspace, "routine");
+}
+
+/** Makes the copies that stopping nodes stay for, without the repair delay. */
+function relieveStopping(draft: Draft, keyspace: CopiedKeyspace): void {
+  const { copies } = draft;
+  const { view } = keyspace;
+  for (const nodeId of keyspace.copyCounts.keys()) {
+    const node = copies.cluster.nodes.get(nodeId);
+    if (!canStay(node, keyspace) || (node.awayMs ?? 0) < COPY_TUNING.stopGatherMs) continue;
+    const targets = receivers(copies, view);
+    for (const range of rangesStayedFor(copies, keyspace, node)) {
+      if (!draft.budget.spend(0) || draft.budget.slots.full("repair") !== undefined) return;
+      // A hand-over is quick, and a copy from the old owner would hold it up.
+      const hasHeir = view.policy.placement === "auto" && heirsOf(copies, view, range).length > 0;
+      const isOwnerStaying =
+        !hasHeir && canStay(copies.cluster.nodes.get(range.ownerId ?? ""), keyspace);
+      for (const { fromNodeId } of repairsOf(copies, keyspace, range))
+        moveToBest(
+          draft,
+          keyspace,
+          { cause: "repair", range, fromNodeId, isOwnerStaying },
+          targets,
+        );
+    }
+  }
 }
 
 /** These copies cost the nodes next to nothing, so they take no slots from ranges with data. */

@@ -20,9 +20,11 @@ import { changeRoot } from "../../calls/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
+import { describeCopiesBehind } from "./copies-behind.ts";
 import { countUnflushed } from "./failed-flushes.ts";
 import { drainCounts } from "../../../balancer/explain/local-data.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
+import { rangesStayedFor } from "../../../balancer/view/rules/stop-turns.ts";
 import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { preferLeader, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../../common/base/codec.ts";
@@ -131,6 +133,8 @@ export const describeNode: Handler<"describeNode"> = async (groups, request, con
   if (!old.ok) return old;
   const countsLost = request.countUnflushed === true && unavailableGroups === undefined;
   const lost = countsLost ? await countUnflushed(groups, nodeId, context) : {};
+  const behind = await describeCopiesBehind(groups, request, context);
+  if (!behind.ok) return behind;
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) return failed(noSuchNode(groups, nodeId));
   const counts = { ...NO_RANGES };
@@ -140,7 +144,8 @@ export const describeNode: Handler<"describeNode"> = async (groups, request, con
   const { isDrained, isLeaving } = nodeProfile(groups.rootState, nodeId);
   const header = headerOf(groups, groups.root.group);
   const draining = isDrained || isLeaving;
-  return ok({ header, incarnation: node.incarnation, draining, ...counts, ...old.value, ...lost });
+  const asWanted = { ...old.value, ...lost, ...behind.value };
+  return ok({ header, incarnation: node.incarnation, draining, ...counts, ...asWanted });
 };
 
 /** Adds the node's copies, and the moves that it takes part in until they have been accepted. */
@@ -156,6 +161,7 @@ function countCopies(
     const { movable, staying, withoutTarget } = drainCounts(copies, keyspace, node);
     counts.rangesMovable += movable;
     counts.rangesWithoutTarget += withoutTarget;
+    counts.rangesMovable += [...rangesStayedFor(copies, keyspace, node)].length;
     counts.rangesLocal += staying;
   }
   counts.rangesMovable += copies.active.filter(({ senderId, step, toNodeId }) => {
