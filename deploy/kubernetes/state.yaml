@@ -33,15 +33,13 @@ spec:
   replicas: 3
   serviceName: visits
   podManagementPolicy: Parallel
-  # A restarted pod gets this long to catch up on its copies before the next one stops.
-  minReadySeconds: 30
   selector:
     matchLabels: { app: visits }
   template:
     metadata:
       labels: { app: visits }
     spec:
-      # A stop usually takes seconds. This covers requests that hang, with default flags.
+      # A stop usually takes seconds. If several pods stop at once, it lasts until their data is copied.
       # Keep it equal to --stop-timeout plus the preStop pause below.
       terminationGracePeriodSeconds: 185
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
