@@ -7,6 +7,7 @@ this one adds rules 7 to 10, with which ranges move between the nodes' Redis ser
 """
 
 import itertools
+import logging
 import queue
 import sys
 import threading
@@ -60,6 +61,7 @@ class RedisNode(Node):
         if time.monotonic() - self.store.process.busy_since > UNREADY_SECONDS:
             for held in itertools.islice(self.ranges, UNREADY_MAX):
                 beat.unready.add(id=held.id, epoch=held.epoch, why="its Redis does not answer")
+        beat.partner_ids.extend(self.store.state.partner_ids)
         if self.wants_stored:
             self._fill_page(beat.stored_page)
 
@@ -88,12 +90,20 @@ class RedisNode(Node):
         self.cluster = Cluster(answer.cluster_id, answer.lineage or self.cluster.lineage)
         self.wants_stored, self.stored_offset = answer.wants_stored, answer.stored_offset
         super()._apply(answer)
+        if removed_ids := list(answer.removed_partner_ids):
+            threading.Thread(target=self._forget, args=(removed_ids,), daemon=True).start()
         if answer.updates:
             self._follow_copies()
         for drop in answer.drops:
             if drop.ticket not in self.dropping:
                 self.dropping[drop.ticket] = False
                 self.drops.put((self.cluster, drop))
+
+    def _forget(self, node_ids):
+        try:
+            self.store.forget_partners(node_ids)
+        except redis.ResponseError as error:  # The server names these nodes again.
+            logging.warning("could not forget removed nodes: %s", error)
 
     def _follow_copies(self):
         """Rule 7: starts, continues and stops the senders, as the ranges now say."""

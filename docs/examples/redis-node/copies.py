@@ -78,6 +78,7 @@ class Sender:
 
     def run(self):
         try:
+            self.store.add_partner(self.held.copy.node_id)
             self.login = self.call("/open")
             with self.store.lock:  # The scan may miss a write, so the watch begins before it.
                 self.store.watchers[self] = self.span

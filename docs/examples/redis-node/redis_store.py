@@ -27,7 +27,11 @@ NOTHING, PART, COPY, OWNED = "nothing", "part", "copy", "owned"
 Login = namedtuple("Login", "span stamp sender_id")
 Cluster = namedtuple("Cluster", "id lineage")
 # The marks cover all addresses, in order. The state is in Redis, so it is lost only with the data.
-State = namedtuple("State", "data_uuid node_id keyspace cluster_id lineage marks")
+# The partners are the nodes to which this one has sent copies.
+State = namedtuple(
+    "State", "data_uuid node_id keyspace cluster_id lineage marks partner_ids", defaults=[()]
+)
+PARTNERS_MAX = 1000
 
 # The receipt of an operation lasts for an hour. Without it, a late repeat would undo later writes.
 PUT = """
@@ -130,6 +134,18 @@ class RedisStore:
             marks = [Mark(*span_of(held), held.epoch, held.epoch, OWNED) for held in taken]
             self._set_marks(cluster, marks)
         return ["done" if held in taken else "refused" for held in ranges]
+
+    def add_partner(self, node_id):
+        """A restore waits for the partners, so this comes before a copy sends anything."""
+        with self.lock:
+            if node_id not in self.state.partner_ids:
+                partner_ids = [*self.state.partner_ids, node_id][-PARTNERS_MAX:]
+                self._save(self.state._replace(partner_ids=partner_ids))
+
+    def forget_partners(self, node_ids):
+        with self.lock:
+            kept = [one for one in self.state.partner_ids if one not in node_ids]
+            self._save(self.state._replace(partner_ids=kept))
 
     def _may_take(self, held):
         marks = clip(self.state.marks, *span_of(held))

@@ -117,6 +117,8 @@ export const SHARDS_MAX = 64;
 
 /** The nodes in each list of a check-in and of its answer. */
 export const PROBES_MAX = 64;
+/** How often the cluster looks for removed nodes among a node's partners. */
+export const PARTNER_CHECK_MS = 10_000;
 /** What a crowded server may ask for. A default lease outlasts it, and a redial after it. */
 export const PATIENCE_MS_MAX = 3_000;
 

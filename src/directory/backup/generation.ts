@@ -157,6 +157,7 @@ function resetOf(
     lastKeyspaceId: root.lastKeyspaceId,
     // The keyspaces' durations may have been raised since the backup.
     grantsAtMs: next.ownersStopped ? (next.runningLeasesMs ?? 0) : LEASE_MS_MAX,
+    clusterVersion: root.version,
     awaitedNodeIds: next.waitForNodes,
     acceptsLoss: next.acceptDataLoss,
     lostKeyspaceIds,

@@ -29,7 +29,10 @@ export function restoreFindings(
       kind,
       subject: "reports",
       cause: `ranges with local data wait for the epochs of ${awaitedNodeIds.join(", ")}`,
-      remedy: "start these nodes, or run `cadastre backup resume --accept-data-loss`",
+      remedy:
+        "start these nodes; give up one that is gone for good with " +
+        "`cadastre node remove ID --accept-data-loss --yes`, or all of them with " +
+        "`cadastre backup resume --accept-data-loss`",
     });
   }
   return findings;

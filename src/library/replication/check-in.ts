@@ -11,6 +11,7 @@ import { Waker } from "../client/wait.ts";
 import type {
   AwaitedCopies,
   CheckInAnswer,
+  CheckInRequest,
   Deletion,
   DeletionRef,
   ReportHoldingsRequest,
@@ -32,6 +33,7 @@ import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 
 /** What one check-in may list. */
 const EMPTY_RANGES_MAX = 1_000;
+const IMPORTS_MAX = 1_000;
 
 /** A check-in takes no more. */
 const LISTED_MAX = 64;
@@ -117,17 +119,19 @@ export class CheckIns {
     }
   }
 
+  /** Resolves when the node would tell a restore of the import. Throws a CoordinationError. */
+  async rememberImport(keyspace: string): Promise<void> {
+    const history = this.#with.lineage?.history;
+    if (history?.importingKeyspaces.includes(keyspace) === false) await this.call([], [keyspace]);
+    await history?.whenImportsNoted();
+  }
+
   /** One check-in, whose orders are left to `run`. Throws a CoordinationError. */
-  async call(deleted: readonly DeletionRef[] = []): Promise<CheckInAnswer> {
-    const {
-      acceptance,
-      client,
-      endpoint,
-      links,
-      owner,
-      refreshKeyspaces,
-      stopped: signal,
-    } = this.#with;
+  async call(
+    deleted: readonly DeletionRef[] = [],
+    importing: readonly string[] = [],
+  ): Promise<CheckInAnswer> {
+    const { acceptance, endpoint, links, owner, refreshKeyspaces } = this.#with;
     const group = this.#group;
     const reached = links.probe(this.#probes);
     const troubles = [
@@ -161,7 +165,7 @@ export class CheckIns {
       outdatedCopies: outdated.map(toReported),
     };
     const request = { owner, group, address, deleted, ...health, ...ranges };
-    const answer = await client.moves.checkIn(request, { signal });
+    const answer = await this.#sendWithHistory(request, importing);
     if (this.#outdated[0] === outdated[0]) this.#outdated.splice(0, outdated.length);
     if (outdated.length > 0) this.wake();
     if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
@@ -171,6 +175,23 @@ export class CheckIns {
     if (links.probe(this.#probes).join() !== reached.join()) this.wake();
     // A store that hangs must not hold up the check-ins, which report that.
     if (answer.isStoreAccepted === true) void acceptance.accept();
+    return answer;
+  }
+
+  /** Keeps what the node remembers for a restore up to date. It does not wait for the disk. */
+  async #sendWithHistory(
+    request: CheckInRequest,
+    importing: readonly string[],
+  ): Promise<CheckInAnswer> {
+    const { client, clock, lineage, stopped: signal } = this.#with;
+    const check = lineage?.history.beginPartnerCheck(clock.nowMs());
+    const names = [...(lineage?.history.importingKeyspaces ?? []), ...importing];
+    const importingKeyspaces = names.length === 0 ? undefined : names.slice(-IMPORTS_MAX);
+    const history = { partnerIds: check?.partnerIds, importingKeyspaces };
+    const answer = await client.moves.checkIn({ ...request, ...history }, { signal });
+    if (signal.aborted) return answer;
+    if (answer.removedPartnerIds !== undefined) check?.forget(answer.removedPartnerIds);
+    if (answer.importMarks !== undefined) lineage?.history.noteImportMarks(answer.importMarks);
     return answer;
   }
 

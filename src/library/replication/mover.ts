@@ -156,7 +156,10 @@ export class Mover implements RangeCopies {
         owned.endBefore(range, revision + 1, range.namespace);
       },
     };
-    this.archives = new ArchiveService({ ...context, handlers: this.handlers, owned });
+    const rememberImport = ({ group, keyspace }: Descriptor): Promise<void> =>
+      this.#checkInsOf(group).rememberImport(keyspace);
+    const archiving = { handlers: this.handlers, owned, rememberImport };
+    this.archives = new ArchiveService({ ...context, ...archiving });
     this.#owners = new Owners(context);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
     const received = new Map<string, true>();

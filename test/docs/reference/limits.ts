@@ -95,7 +95,10 @@ export function apiLimits(): string {
       "backups that one server sends at a time",
       `${BACKUP_READERS_MAX}, each dropped after ${duration(BACKUP_IDLE_MS)} without a request`,
     ],
-    ["marks of a `ReportEpochs`; `--wait-for-node` of a recovery", count(api.ITEMS_MAX)],
+    [
+      "marks of a `ReportEpochs`; partners of a node; `--wait-for-node` of a recovery",
+      count(api.ITEMS_MAX),
+    ],
     ["resume token", bytes(api.RESUME_TOKEN_BYTES_MAX)],
     ["watches that `ListWatches` returns", `the ${count(api.OPEN_WATCHES_MAX)} that lag most`],
     [

@@ -159,6 +159,7 @@ export class CopyingNode {
   #onAnswer(answer: BeatAnswer): void {
     this.#last = answer;
     this.#lineage = answer.lineage ?? this.#lineage;
+    for (const id of answer.removedPartnerIds ?? []) this.store.partnerIds.delete(id);
     const ordered = this.heartbeat.ranges.flatMap((range) =>
       range.copy ? this.#sendingOf(range, range.copy) : [],
     );
@@ -194,6 +195,7 @@ export class CopyingNode {
     const clusterId = this.#last?.clusterId ?? "";
     const head = { keyspace, epochFloor, span, clusterId, nodeId: copy.nodeId, stamp: copy.stamp };
     const send = (message: CopyMessage) => this.#ports.send(copy.address, message);
+    this.store.partnerIds.add(copy.nodeId);
     let batch = 0;
     let isSound = await send({ ...head, kind: "open", epoch });
     while (isSound && isOrdered() && (unsent.size > 0 || sending.onComplete === undefined)) {
@@ -247,7 +249,9 @@ export class CopyingNode {
     const stored = this.#last?.wantsStored ? this.#pageOf(list, this.#last.storedOffset) : {};
     // Rule 6: a stop waits for the running requests.
     const state = beat.state === "stopped" && this.#running.size > 0 ? "leaving" : beat.state;
-    return { ...beat, state, done, copies: sendings.map(({ status }) => status), ...stored };
+    const copies = sendings.map(({ status }) => status);
+    const partnerIds = this.store.partnerIds.size > 0 ? [...this.store.partnerIds] : undefined;
+    return { ...beat, state, done, copies, partnerIds, ...stored };
   }
 
   #pageOf(now: StoredData, offset = 0): Pick<Beat, "stored" | "storedPage"> {

@@ -50,6 +50,7 @@ interface Table {
 export class CopyingStore {
   lineage: string | undefined;
   clusterId = "";
+  readonly partnerIds = new Set<string>();
   readonly dataUuid: string;
   readonly #tables = new Map<string, Table>();
 

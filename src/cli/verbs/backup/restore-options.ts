@@ -68,7 +68,7 @@ export function addGenerationOptions(
     .option("--generation <n>", `${NEW_GENERATION} (${ifOmitted})`, parseGeneration)
     .option(
       "--wait-for-node <id>",
-      "also wait for the epochs of this storage node, which registered later; repeatable",
+      "also wait for this storage node, if the fleet was replaced since the backup; repeatable",
       addNodeId,
     );
 }

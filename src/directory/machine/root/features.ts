@@ -15,6 +15,7 @@ import {
   type RootFeatures,
   type RootResult,
 } from "./commands.ts";
+import { IMPORT_MARKS } from "./import-marks.ts";
 import { KEYSPACES } from "./keyspaces.ts";
 import { LINEAGE } from "./lineage.ts";
 import { NODES } from "./nodes.ts";
@@ -44,6 +45,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   lineage: LINEAGE,
   callerSecret: CALLER_SECRET,
   keyspaces: KEYSPACES,
+  importMarks: IMPORT_MARKS,
   nodes: NODES,
   unusedNodes: UNUSED_NODES,
   fleet: FLEET,

@@ -17,6 +17,7 @@ import {
 } from "../../../common/base/codec.ts";
 import { defaultMinInSync } from "../../../common/base/keyspace-settings.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { noteImport, withImportMark } from "./import-marks.ts";
 import type { CreateKeyspace, RaiseMinInSync, UpdateKeyspace } from "./keyspace-commands.ts";
 import { keyspaceFieldsCodec, markedAsDeleting } from "./keyspace-fields.ts";
 import {
@@ -230,14 +231,14 @@ function createKeyspace(
   if (home !== undefined && group !== home) return refuse("nameInOtherShard", String(home));
   rememberShard(state, settings.name, group);
   const keyspaceId = ++state.lastKeyspaceId;
-  const keyspace: KeyspaceRecord = {
+  const keyspace = withImportMark(state, {
     ...fieldsOf(command),
     keyspaceId,
     settings,
     state: "creating",
     spans: [{ startKey: EMPTY_BYTES, endKey: undefined, group }],
     createdRevision: state.revision,
-  };
+  });
   state.keyspaceIds.set(settings.name, keyspaceId);
   putKeyspace(state, events, keyspace);
   return recorded(keyspace);
@@ -271,6 +272,7 @@ function updateKeyspace(
   const updatedRevision = state.revision;
   const pending = known.pendingMinInSync === undefined ? undefined : stillPending(known, change);
   let keyspace: KeyspaceRecord = { ...known, ...pending, ...others };
+  if (change.isImporting !== undefined) noteImport(state, settings.name, change.isImporting);
   if (change.isImporting === false) keyspace = { ...keyspace, isImporting: undefined };
   if (keyspace.minInSync !== known.minInSync) keyspace = { ...keyspace, updatedRevision };
   if (replicas !== undefined && replicas !== replicaCount(state, keyspaceId)) {
@@ -344,6 +346,7 @@ function deleteKeyspace(
   } else if (keyspace.isDeleting === true) {
     for (const { group } of keyspace.spans) rememberShard(state, keyspace.settings.name, group);
     if (home !== undefined) state.homeShards.set(keyspace.settings.name, home);
+    if (keyspace.isImporting === true) noteImport(state, keyspace.settings.name, false);
     state.keyspaces.delete(keyspaceId);
     state.keyspaceIds.delete(keyspace.settings.name);
   }

@@ -5,7 +5,7 @@
 
 import type { Epoch, GroupId } from "../../../common/base/brands.ts";
 import type { SeenEpochs } from "../../../common/wire/api.ts";
-import type { RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
+import type { ImportMark, RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
 import type { KnownGeneration } from "../../../common/wire/rpcs/cluster/lineage.ts";
 
 /** How a keyspace with local data placed its keys when the node last got a range or a copy. */
@@ -34,6 +34,9 @@ export interface LineageRecord {
   /** These two have the latest last. Release 0.6.0 drops them when it writes the record. */
   readonly generations?: readonly KnownGeneration[] | undefined;
   readonly purges?: readonly RememberedPurge[] | undefined;
+  /** These two have the latest last too. Release 0.7.0 drops them when it writes the record. */
+  readonly partnerIds?: readonly string[] | undefined;
+  readonly importMarks?: readonly ImportMark[] | undefined;
 }
 
 /** Where the record is kept. */
@@ -66,6 +69,7 @@ export function lineageToJson({ seen, ...rest }: LineageRecord): StoredForm {
 export function jsonToLineage(json: unknown): LineageRecord {
   const { generations, layouts, lineage, purges, seen, storeStep, unjudged, unproven } =
     json as StoredForm;
+  const { importMarks, partnerIds } = json as StoredForm;
   const epochs = (seen?.epochs ?? []).map(([keyspace, group, base64, epoch]) => {
     return { keyspace, group, key: new Uint8Array(Buffer.from(base64, "base64")), epoch };
   });
@@ -77,6 +81,8 @@ export function jsonToLineage(json: unknown): LineageRecord {
     layouts,
     unjudged,
     ...history,
+    ...(partnerIds && { partnerIds }),
+    ...(importMarks && { importMarks }),
     seen: seen && { ...seen, epochs },
   };
 }

@@ -1,19 +1,34 @@
 /**
  * What a node remembers for servers that may lose it (law 57): the generations in which it has had
- * a session, and the purges that it has carried out.
+ * a session, the purges that it has carried out, its partners (decision 0159), and the marks of
+ * imports (decision 0160).
  */
 
 import type { Epoch } from "../../../common/base/brands.ts";
 import { isTrialCluster } from "../../../common/base/trial-cluster.ts";
 import type * as api from "../../../common/wire/api.ts";
-import { GENERATIONS_KEPT, ITEMS_MAX } from "../../../common/wire/limits.ts";
-import type { RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
+import { GENERATIONS_KEPT, ITEMS_MAX, PARTNER_CHECK_MS } from "../../../common/wire/limits.ts";
+import type { ImportMark, RememberedPurge } from "../../../common/wire/rpcs/cluster/backups.ts";
 import { knowsOtherRestore } from "../../../common/wire/rpcs/cluster/lineage.ts";
 import { localError } from "../../client/errors.ts";
 import { type Issuer, noteGenerationId } from "./generation-ids.ts";
 import type { LineageRecord } from "./lineage-record.ts";
 
 type ClusterFacts = Pick<api.OpenSessionAnswer, "generationId" | "header" | "lineage">;
+
+/** What a node that another cluster adopts must forget. */
+export const NO_HISTORY: Partial<LineageRecord> = {
+  generations: undefined,
+  purges: undefined,
+  partnerIds: undefined,
+  importMarks: undefined,
+};
+
+/** The partners to list in a check-in, and what takes the ids that its answer has as removed. */
+export interface PartnerCheck {
+  readonly partnerIds: readonly string[];
+  readonly forget: (removedIds: readonly string[]) => void;
+}
 
 export class NodeHistory {
   readonly #client: Issuer;
@@ -23,6 +38,11 @@ export class NodeHistory {
   #generation = 0;
   #lacksId = false;
   #written: Promise<void> = Promise.resolve();
+  #partnersWritten: Promise<void> = Promise.resolve();
+  #importsWritten: Promise<void> = Promise.resolve();
+  /** How often the node has begun to share a copy. */
+  #sharedCount = 0;
+  #partnerCheckAtMs = -Infinity;
 
   constructor(
     client: Issuer,
@@ -41,6 +61,60 @@ export class NodeHistory {
 
   get purges(): readonly RememberedPurge[] | undefined {
     return this.#record().purges;
+  }
+
+  /** What goes with the node's last report to a restored cluster. */
+  get lastReport(): Pick<LineageRecord, "importMarks" | "partnerIds"> {
+    const { importMarks, partnerIds } = this.#record();
+    return { importMarks, partnerIds };
+  }
+
+  get importingKeyspaces(): readonly string[] {
+    const { importMarks = [] } = this.#record();
+    return importMarks.filter(({ isImporting }) => isImporting).map(({ keyspace }) => keyspace);
+  }
+
+  /** Resolves when the node may share copies with these nodes. */
+  notePartners(nodeIds: readonly string[]): Promise<void> {
+    this.#sharedCount++;
+    const { partnerIds: known = [] } = this.#record();
+    if (nodeIds.some((id) => !known.includes(id))) {
+      const partnerIds = [...new Set([...known, ...nodeIds])].slice(-ITEMS_MAX);
+      this.#partnersWritten = this.#note({ partnerIds });
+    }
+    return this.#partnersWritten;
+  }
+
+  /** undefined: no check is due. */
+  beginPartnerCheck(nowMs: number): PartnerCheck | undefined {
+    const { partnerIds = [] } = this.#record();
+    if (partnerIds.length === 0 || nowMs < this.#partnerCheckAtMs) return undefined;
+    this.#partnerCheckAtMs = nowMs + PARTNER_CHECK_MS;
+    const sharedCount = this.#sharedCount;
+    const forget = (removedIds: readonly string[]): void => {
+      // A new node may have taken a removed id since, and have become a partner.
+      if (this.#sharedCount !== sharedCount) return;
+      const { partnerIds: known = [] } = this.#record();
+      void this.#note({ partnerIds: known.filter((id) => !removedIds.includes(id)) });
+    };
+    return { partnerIds, forget };
+  }
+
+  /** As with purges, only a node with a lineage remembers. It ignores an unknown import's end. */
+  noteImportMarks(told: readonly ImportMark[]): void {
+    const { importMarks: known = [], lineage } = this.#record();
+    const news = told.filter(({ isImporting, keyspace, revision }) => {
+      const own = known.find((one) => one.keyspace === keyspace);
+      return own === undefined ? isImporting : revision > own.revision;
+    });
+    if (lineage === undefined || news.length === 0) return;
+    const kept = known.filter(({ keyspace }) => !news.some((one) => one.keyspace === keyspace));
+    this.#importsWritten = this.#note({ importMarks: [...kept, ...news].slice(-ITEMS_MAX) });
+  }
+
+  /** Resolves when the marks that the node has been told so far are durable. */
+  whenImportsNoted(): Promise<void> {
+    return this.#importsWritten;
   }
 
   /** Throws UNTRUSTED for a session of another restore. */

@@ -32,7 +32,7 @@ import {
   markedKeyspaces,
   otherClusterText,
 } from "./own-data.ts";
-import { NodeHistory } from "./node-history.ts";
+import { NO_HISTORY, NodeHistory } from "./node-history.ts";
 import { StoreSteps } from "./store-steps.ts";
 import { maskPasswords } from "../../../common/base/text/passwords.ts";
 import type { KeyEpoch, SeenEpochs } from "../../../common/wire/api.ts";
@@ -150,7 +150,7 @@ export class NodeLineage {
     const lineage = answer.lineage ?? own[0];
     if (lineage === undefined || (own.length === 0 && !this.#localKeyspace)) return undefined;
     if (isAdopted) {
-      await this.#write({ layouts: undefined, generations: undefined, purges: undefined });
+      await this.#write({ layouts: undefined, ...NO_HISTORY });
       await this.#with.store?.record(lineage);
       this.#storeLineage = lineage;
     }

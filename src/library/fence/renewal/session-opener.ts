@@ -64,7 +64,8 @@ export class SessionOpener {
       }
       let purges = lineage?.history.purges;
       for (const part of inParts([...(epochs.marks?.() ?? [])])) {
-        await client.ownership.reportEpochs({ owner, group, ...part, purges }, options);
+        const history = part.isLast ? lineage?.history.lastReport : undefined;
+        await client.ownership.reportEpochs({ owner, group, ...part, purges, ...history }, options);
         purges = undefined;
       }
       this.#hasReported = true;

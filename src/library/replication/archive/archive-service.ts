@@ -7,7 +7,7 @@
 import type { Epoch, GroupId } from "../../../common/base/brands.ts";
 import { bytesEqual, bytesToHex, compareBytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { spanContains, spanCovers } from "../../../common/base/span.ts";
-import type { DataPassTerms, KeyspaceRecord } from "../../../common/wire/api.ts";
+import type { DataPassTerms, Descriptor, KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { Admission } from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { Handlers } from "../handlers.ts";
@@ -38,6 +38,7 @@ export interface ArchiveParts extends MoverContext {
   readonly seat: Seat;
   readonly handlers: Handlers;
   readonly owned: Pick<ReplicationParticipant, "get">;
+  readonly rememberImport: (range: Descriptor) => Promise<void>;
   readonly keyspaces: {
     get(name: string): KeyspaceRecord | undefined;
     refresh(name: string): void;
@@ -174,6 +175,7 @@ export class ArchiveService {
     if (!entries.every(({ key }) => spanContains(span, key))) {
       throw new Error("the batch has a key outside its span");
     }
+    await this.#with.rememberImport(admission.descriptor);
     const write = async (): Promise<ArchiveReply | undefined> => {
       const absent = new Map(entries.map((entry) => [bytesToHex(entry.key), entry]));
       for await (const page of pagesOf(store, { namespace, span })) {

@@ -212,6 +212,7 @@ export class Receiver {
     if (!acceptance.isOwn) await acceptance.checkCopy(record, this.#isMember(descriptor));
     const { epoch, keyspace } = descriptor;
     if (this.#with.lineage?.mayNeedRecord) await this.#with.lineage.beforeLocalData(keyspace);
+    await this.#with.lineage?.history.notePartners(partnersIn(descriptor, owner.nodeId));
     const namespace = namespaceOf({ keyspace, epochFloor });
     // After a split, an owner may finish its writes under the bounds that this copy has from it.
     const held = holdings.at(namespace, descriptor.span.startKey);
@@ -416,6 +417,12 @@ export class Receiver {
     await holdings.write(holdingOf(session, span, hasReached ? "copy" : "partial"));
     return hasReached;
   }
+}
+
+/** The other replicas count too, because the owner may be lost when a restore needs them. */
+function partnersIn({ owner, replicas }: Descriptor, ownId: string): string[] {
+  const holders = owner === undefined ? replicas : [owner, ...replicas];
+  return holders.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== ownId);
 }
 
 function holdingOf(session: Inbound, span: Span, role: Holding["role"]): Holding {

@@ -1,7 +1,7 @@
 /** Arbitrary calls about backups, restores and recovery. */
 
 import * as fc from "fast-check";
-import type { Epoch, GroupId, ServerId } from "../../../../src/common/base/brands.ts";
+import type { Epoch, GroupId, Revision, ServerId } from "../../../../src/common/base/brands.ts";
 import type { Span } from "../../../../src/common/base/span.ts";
 import type * as api from "../../../../src/common/wire/api.ts";
 import type { Words } from "./words.ts";
@@ -97,8 +97,14 @@ export function reportSamples(
   const purges = maybe(
     some(fc.record({ keyspace: name, epochFloor: whole<Epoch>(), upTo: whole<Epoch>() })),
   );
+  const importMark = { keyspace: name, isImporting: fc.boolean(), revision: whole<Revision>() };
+  const history = {
+    purges,
+    partnerIds: maybe(some(name)),
+    importMarks: maybe(some(fc.record(importMark))),
+  };
   return {
-    request: fc.record({ owner, group: whole<GroupId>(), marks, purges, isLast: fc.boolean() }),
+    request: fc.record({ owner, group: whole<GroupId>(), marks, ...history, isLast: fc.boolean() }),
     answer: fc.record({ header }),
   };
 }

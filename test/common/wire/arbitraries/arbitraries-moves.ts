@@ -168,6 +168,10 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
     knowsSlowNodes: flag,
     knowsStores: flag,
     isStoreAccepted: flag,
+    removedPartnerIds: nodeIds,
+    importMarks: orNone(
+      some(fc.record({ keyspace: name, isImporting: fc.boolean(), revision: id })),
+    ),
   };
   const where = { span, namespace: orNone(line), isPurge: flag, keeper: orNone(mover) };
   const deletions = some(fc.record({ ...order, keyspace: name, ...where, retiredEpoch: epoch }));
@@ -189,6 +193,8 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         deleted: some(fc.record(order)),
         ...status,
         emptyRangeIds: nodeIds,
+        partnerIds: nodeIds,
+        importingKeyspaces: nodeIds,
         unacceptedStoreId: orNone(name),
         room: orNone(room),
         outdatedCopies: orNone(holdings),

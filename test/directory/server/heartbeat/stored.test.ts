@@ -55,6 +55,31 @@ test.each(["keep running", "restart"])(
   },
 );
 
+test("a restore waits for a receiver that has joined since the backup", async () => {
+  const rig = await CopyingRig.withData(AUTO);
+  const backup = await backupOf(rig);
+  await rig.joined("b");
+  await moveAndWrite(rig);
+  restartNodes(rig, "a");
+  await restore(rig, backup, { ownersStopped: true });
+  await rig.pass(30_000);
+  const status = await rig.answer(rig.at().cluster.getRestoreStatus({}, WAIT));
+  expect([status.awaitedNodeIds, rig.counts("a")]).toEqual([["b"], [0]]);
+  expect([...there(rig.stores.get("a")).partnerIds]).toEqual(["b"]);
+  rig.copier("b");
+  await rig.pass(7_000);
+  await rig.expectAllWrites();
+});
+
+test("a node is told to forget those of its partners that the cluster does not have", async () => {
+  const rig = await CopyingRig.withData(AUTO);
+  await rig.joined("b");
+  const { partnerIds } = there(rig.stores.get("a"));
+  partnerIds.add("b").add("removed");
+  await rig.until(() => partnerIds.size === 1, 60_000);
+  expect([...partnerIds]).toEqual(["b"]);
+});
+
 test("a restore does not take a complete copy of an aborted move for the data", async () => {
   const rig = await CopyingRig.withData(AUTO);
   const backup = await backupOf(rig);
@@ -87,6 +112,8 @@ test.each([
     const backup = await backupOf(rig);
     if (!isKnown) await rig.joined("b");
     await moveAndWrite(rig);
+    // A node need not list its partners.
+    there(rig.stores.get("a")).partnerIds.clear();
     restartNodes(rig, "a");
     await restore(rig, backup, { ownersStopped: true, acceptDataLoss: isKnown });
     await rig.until(() => rig.counts("a")[0] === 4);
@@ -111,6 +138,7 @@ test("a late node with an older copy stops nothing, and drops it", async () => {
   await move.reaches("settle");
   await rig.answer(rig.at().moves.reverseMove(move.named, WAIT));
   await rig.until(() => rig.servingId("g") === "a");
+  there(rig.stores.get("a")).partnerIds.clear();
   restartNodes(rig, "a");
   await restore(rig, backup, { ownersStopped: true });
   await rig.until(() => rig.counts("a")[0] === 4);

@@ -1,7 +1,7 @@
 // Clusters that take their lineage from their nodes: a rebuild, and a restore of an old backup.
 import { expect, test } from "vitest";
 import { there } from "../../../kit/there.ts";
-import { withoutLineage, NOT_FOUND, Site, UNSERVED } from "./site.ts";
+import { withoutLineage, withoutPartners, NOT_FOUND, Site, UNSERVED } from "./site.ts";
 
 test.each([1, 3])(
   "a rebuild reads every write back, with %d copies after moves",
@@ -51,6 +51,7 @@ test.each(["was drained", "never had data"])(
     if (past === "was drained") await site.drain("a");
     await site.pass(120_000);
     await site.kill();
+    await withoutPartners(site, "a");
     await site.rebuild(["a"]);
     site.start("a");
     await site.pass(90_000);
@@ -85,6 +86,7 @@ test("forgotten nodes with newer copies stop the cluster, and a second rebuild s
   await site.pass(30_000);
   await site.writeAll("second");
   await site.kill();
+  await withoutPartners(site, "c");
   await site.rebuild(["c"]);
   site.start("c");
   await site.untilRead("first");
@@ -96,6 +98,8 @@ test("forgotten nodes with newer copies stop the cluster, and a second rebuild s
   await site.kill();
   await site.rebuild(["a", "b"], { generation: 2 });
   for (const id of "ab") site.start(id);
+  await site.pass(10_000);
+  await site.cli("node remove c --accept-data-loss --yes");
   await site.untilRead("second");
 });
 
@@ -106,6 +110,7 @@ test("a forgotten node with a stale copy is no witness", async () => {
   await site.pass(30_000);
   await site.writeAll("second");
   await site.kill();
+  for (const id of "ab") await withoutPartners(site, id);
   await site.rebuild(["a", "b"]);
   for (const id of "ab") site.start(id);
   await site.untilRead("second");

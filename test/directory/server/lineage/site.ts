@@ -69,9 +69,9 @@ export class Site {
   readonly said: string[] = [];
   /** How often each node's process was started. */
   readonly starts = new Map<string, number>();
+  readonly transfers: MemoryTransfers;
   readonly #options: SiteOptions;
   readonly #processes = new Map<string, Process>();
-  readonly #transfers: MemoryTransfers;
   readonly #seed: number;
   #clientCount = 0;
 
@@ -79,7 +79,7 @@ export class Site {
     this.#options = options;
     this.#seed = options.seed ?? 0;
     this.cluster = new VirtualCluster({ count: 1, storeOf: () => randomUUID(), ...options });
-    this.#transfers = new MemoryTransfers(this.cluster.clock);
+    this.transfers = new MemoryTransfers(this.cluster.clock);
   }
 
   /** With these nodes, over which the ranges are spread, and "first" under every key. */
@@ -110,7 +110,7 @@ export class Site {
     const say = (text: string) => void this.said.push(`${id}: ${text}`);
     const cadastre = cadastreOf(this.client(say), this.cluster.clock, {
       openNodeData: (dir) => this.directories.open(dir),
-      openTransfer: this.#transfers.open,
+      openTransfer: this.transfers.open,
     });
     const store = this.stores.get(id) ?? new RecordedStore();
     const process: Process = { cadastre, store, ending: new AbortController() };
@@ -335,4 +335,12 @@ export async function withoutLineage(site: Site, id: string): Promise<void> {
   await data.close();
   const entries = [{ key: utf8ToBytes("lineage"), value: undefined }];
   await there(site.stores.get(id)).apply([{ namespace: "#serial", entries }]);
+}
+
+/** Leaves a node's directory as release 0.7.0 would have written it. */
+export async function withoutPartners(site: Site, id: string): Promise<void> {
+  const data = await site.directories.open(id);
+  const memory = there(data.lineage);
+  if (memory.stored !== undefined) await memory.write({ ...memory.stored, partnerIds: undefined });
+  await data.close();
 }

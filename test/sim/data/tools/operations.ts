@@ -185,7 +185,7 @@ export async function loseSpareDisk(scene: Scene, key: string): Promise<void> {
 
 /**
  * The servers die amid a move, and stay down until every lease has run out. The operator accepts no
- * loss, and names the nodes that the backup may not know.
+ * loss, and names no node, although the backup may not know them all.
  */
 export function restoreAmidMove(scene: Scene, backup: Bytes, key: string): Promise<void> {
   const { nodes, world } = scene;
@@ -199,7 +199,7 @@ export function restoreAmidMove(scene: Scene, backup: Bytes, key: string): Promi
     nodes.guards.onRestore();
     const { generation } = nodes.guards;
     const lateList = prng.chance(0.6) ? sendOldList(scene, key) : undefined;
-    await restore(cluster, backup, { generation, ownersStopped: true, waitForNodes: nodes.ids });
+    await restore(cluster, backup, { generation, ownersStopped: true });
     await lateList;
   });
 }

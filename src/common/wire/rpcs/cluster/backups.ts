@@ -19,6 +19,7 @@ import { type Rpc, type ServerRpc, unary } from "../../rpc.ts";
 export type {
   EpochMark,
   GroupSource,
+  ImportMark,
   RecoverRequest,
   RememberedPurge,
   ReportEpochsRequest,

@@ -202,6 +202,7 @@ export type CarriedClaims = Readonly<
   | { kind: "history"; history: NameHistory }
   | { kind: "segment"; segment: Segment }
   | { kind: "awaited"; nodeId: string }
+  | { kind: "settled"; nodeId: string }
 >;
 
 export const carriedClaimsCodec: Codec<CarriedClaims> = union<CarriedClaims>({
@@ -209,6 +210,7 @@ export const carriedClaimsCodec: Codec<CarriedClaims> = union<CarriedClaims>({
   history: [2, struct({ history: historyCodec })],
   segment: [3, struct({ segment: segmentCodec })],
   awaited: [4, struct({ nodeId: text })],
+  settled: [5, struct({ nodeId: text })],
 });
 
 export const CLAIM_TABLES: readonly Table<TableState>[] = [

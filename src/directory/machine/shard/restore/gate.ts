@@ -10,6 +10,7 @@
  */
 
 import { type Epoch, type Revision, REVISION_INDEX_LIMIT } from "../../../../common/base/brands.ts";
+import { FLEET_AWARE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, text, uint } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table, table } from "../../common/snapshot/table.ts";
@@ -35,6 +36,8 @@ export interface RestoreGate {
   point: RestorePoint | undefined;
   /** The ids of the nodes that have yet to report their epochs. */
   readonly awaited: OrderedMap<string, string>;
+  /** The nodes that have reported or were removed, so that no partner brings them back. */
+  readonly settled: OrderedMap<string, string>;
   /** By node id: the highest epoch that it remembers and this cluster did not issue. */
   readonly foreignEpochs: OrderedMap<string, Epoch>;
 }
@@ -42,6 +45,7 @@ export interface RestoreGate {
 export const gateOf: (state: ShardState) => RestoreGate = perState<RestoreGate>(() => ({
   point: undefined,
   awaited: stringMap(),
+  settled: stringMap(),
   foreignEpochs: stringMap(),
 }));
 
@@ -81,6 +85,13 @@ export const GATE_TABLES: readonly Table<ShardState>[] = [
     map: (state: ShardState) => gateOf(state).foreignEpochs,
     key: text,
     value: epochCodec,
+  }),
+  mapTable({
+    tag: 86,
+    version: FLEET_AWARE_VERSION,
+    map: (state: ShardState) => gateOf(state).settled,
+    key: (nodeId: string) => nodeId,
+    value: text,
   }),
 ];
 
@@ -140,6 +151,22 @@ export function isCollectingReports(state: ShardState): boolean {
 }
 
 /**
+ * Whether a report can still add to the awaited nodes. Once grants have begun it cannot, because
+ * the stale list of a late node would then stop every failover.
+ */
+export function isHearingNodes(state: ShardState): boolean {
+  const { awaited, point } = gateOf(state);
+  return point !== undefined && (awaited.size > 0 || point.grantsAtMs > state.timeMs);
+}
+
+/** The node has reported all that it has, or the operator has given it up. */
+export function endWaitFor(state: ShardState, nodeId: string): void {
+  const { awaited, settled } = gateOf(state);
+  if (state.version >= FLEET_AWARE_VERSION && isHearingNodes(state)) settled.set(nodeId, nodeId);
+  awaited.delete(nodeId);
+}
+
+/**
  * Whether the shard was rebuilt from its nodes, and the operator has yet to say that no node is
  * missing. Until then it cannot tell a new keyspace from one whose nodes nobody has named (law 49).
  */
@@ -171,13 +198,12 @@ export function removeFromGate(
   nodeId: string,
   acceptsDataLoss: boolean,
 ): Refused | undefined {
-  const { awaited, foreignEpochs } = gateOf(state);
   if (!acceptsDataLoss) {
     const isAwaited = missingReports(state).includes(nodeId);
     const block = isAwaited ? refused("epochsAwaited", nodeId) : restoreBlock(state);
     if (block !== undefined) return block;
   }
-  awaited.delete(nodeId);
-  foreignEpochs.delete(nodeId);
+  endWaitFor(state, nodeId);
+  gateOf(state).foreignEpochs.delete(nodeId);
   return undefined;
 }

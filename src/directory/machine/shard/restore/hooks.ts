@@ -4,10 +4,11 @@
  */
 
 import { type Epoch, revisionToEpoch } from "../../../../common/base/brands.ts";
+import { FLEET_AWARE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type CarriedClaims, type Claim, claimsOf, type Segment } from "./claims.ts";
-import { gateOf, isRebuilding } from "./gate.ts";
+import { gateOf, isHearingNodes, isRebuilding } from "./gate.ts";
 import { claimsIn, Holders } from "./holders.ts";
 import { verdictOf } from "./verdict.ts";
 import { COPIES_VERSION } from "../../common/versions.ts";
@@ -71,6 +72,8 @@ export function* claimsToCarry(state: ShardState, keyspaceId: number): Generator
   if (tables.rules === undefined) return;
   yield { kind: "rules", rules: tables.rules };
   for (const nodeId of gateOf(state).awaited.values()) yield { kind: "awaited", nodeId };
+  if (isHearingNodes(state))
+    for (const nodeId of gateOf(state).settled.values()) yield { kind: "settled", nodeId };
   const ids = new Map(
     state.keyspaces.toValues().map(({ terms }) => [terms.name, terms.keyspaceId]),
   );
@@ -89,5 +92,9 @@ export function takeCarriedClaims(state: ShardState, carried: CarriedClaims): vo
   if (carried.kind === "rules") tables.rules = carried.rules;
   else if (carried.kind === "history") tables.names.set(carried.history.name, carried.history);
   else if (carried.kind === "segment") tables.put(carried.segment);
-  else gateOf(state).awaited.set(carried.nodeId, carried.nodeId);
+  else if (carried.kind === "awaited") gateOf(state).awaited.set(carried.nodeId, carried.nodeId);
+  else {
+    state.version = Math.max(state.version, FLEET_AWARE_VERSION);
+    gateOf(state).settled.set(carried.nodeId, carried.nodeId);
+  }
 }

@@ -7,6 +7,7 @@
  */
 
 import type { Epoch } from "../../../../common/base/brands.ts";
+import { FLEET_AWARE_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   byteString,
@@ -19,7 +20,7 @@ import {
 import type { ShardResult } from "../answers.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { epochCodec, type Holder } from "../types.ts";
-import { GATE_TABLES, gateOf } from "./gate.ts";
+import { endWaitFor, GATE_TABLES, gateOf, isHearingNodes } from "./gate.ts";
 import { CLAIM_TABLES, claimCodec, claimsOf, type PurgeClaim, purgeClaimCodec } from "./claims.ts";
 import { Holders, type SpanClaim } from "./holders.ts";
 import { followPurges, notePurges } from "./purges.ts";
@@ -28,7 +29,10 @@ import { COPIES_VERSION, DURABILITY_VERSION, MOVES_VERSION } from "../../common/
 
 declare module "../commands.ts" {
   interface ShardFeatures {
-    restore: { command: ReportEpochs | ReportClaims | ReportPurges | ResumeGrants; result: never };
+    restore: {
+      command: ReportEpochs | ReportClaims | ReportPurges | AwaitPartners | ResumeGrants;
+      result: never;
+    };
   }
 }
 
@@ -53,11 +57,20 @@ export interface ReportPurges {
   readonly purges: readonly PurgeClaim[];
 }
 
+/** Precedes a node's last claims: the nodes with which it has shared copies. From version 9. */
+export interface AwaitPartners {
+  readonly kind: "awaitPartners";
+  readonly partnerIds: readonly string[];
+}
+
 export interface ResumeGrants {
   readonly kind: "resumeGrants";
   readonly ownersStopped: boolean;
   readonly acceptDataLoss: boolean;
 }
+
+/** Twice what a registry holds, so that every node of the backup can have a successor. */
+const AWAITED_MAX = 50_000;
 
 export const RESTORE: ShardFeature<"restore"> = {
   commands: {
@@ -108,6 +121,12 @@ export const RESTORE: ShardFeature<"restore"> = {
         return { kind: "done" };
       },
     },
+    awaitPartners: {
+      tag: 86,
+      version: FLEET_AWARE_VERSION,
+      fields: struct({ partnerIds: list(text) }),
+      apply: awaitPartners,
+    },
     resumeGrants: {
       tag: 82,
       version: MOVES_VERSION,
@@ -117,6 +136,15 @@ export const RESTORE: ShardFeature<"restore"> = {
   },
   tables: [...GATE_TABLES, ...CLAIM_TABLES],
 };
+
+function awaitPartners(state: ShardState, _scope: EntryScope, command: AwaitPartners): ShardResult {
+  if (!isHearingNodes(state)) return { kind: "done" };
+  const { awaited, settled } = gateOf(state);
+  for (const nodeId of command.partnerIds) {
+    if (!settled.has(nodeId) && awaited.size < AWAITED_MAX) awaited.set(nodeId, nodeId);
+  }
+  return { kind: "done" };
+}
 
 function resumeGrants(state: ShardState, scope: EntryScope, command: ResumeGrants): ShardResult {
   const gate = gateOf(state);
@@ -137,7 +165,7 @@ function reportEpochs(
   command: ReportEpochs | ReportClaims,
 ): ShardResult {
   const { foreignEpoch, nodeId } = command;
-  const { awaited, foreignEpochs, point } = gateOf(state);
+  const { foreignEpochs, point } = gateOf(state);
   if (point === undefined) return { kind: "done" };
   if (foreignEpoch > (foreignEpochs.get(nodeId) ?? 0)) foreignEpochs.set(nodeId, foreignEpoch);
   if (command.kind === "reportClaims") {
@@ -148,6 +176,6 @@ function reportEpochs(
     const marks = new HighestMarks(state, scope, point, { nodeId, dataUuid: command.dataUuid });
     for (const mark of command.marks) marks.add(mark);
   }
-  if (command.isLast) awaited.delete(nodeId);
+  if (command.isLast) endWaitFor(state, nodeId);
   return { kind: "done" };
 }

@@ -7,6 +7,7 @@
  */
 
 import { type Epoch, type Revision, revisionToEpoch } from "../../../../common/base/brands.ts";
+import { FLEET_AWARE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { DELETED_KEPT, deleteKeyspace } from "../keyspaces/deletion.ts";
 import { NO_GRACE } from "../leases/grace.ts";
 import { orderPurge } from "../moves/cleanup.ts";
@@ -21,6 +22,7 @@ import { type Claim, claimsOf, type NameHistory } from "./claims.ts";
 import { COPIES_VERSION } from "../../common/versions.ts";
 
 export interface ShardReset extends RestorePoint {
+  readonly clusterVersion: number;
   readonly awaitedNodeIds: readonly string[];
   readonly acceptsLoss: boolean;
   /** Keyspaces that are dropped only because the recovered root never heard of them. */
@@ -39,10 +41,13 @@ export interface RecordedTerms extends Pick<KeyspaceTerms, "leaseDurationMs" | "
 
 export function resetShard(state: ShardState, scope: EntryScope, reset: ShardReset): void {
   const gate = gateOf(state);
-  raiseVersion(state, scope, COPIES_VERSION);
+  // From version 9 the gate records removals, which may come before any command of that version.
+  const hasPartners = reset.clusterVersion >= FLEET_AWARE_VERSION;
+  raiseVersion(state, scope, hasPartners ? FLEET_AWARE_VERSION : COPIES_VERSION);
   const { addressChanges, imports, incarnations, overlaps, sessions } = state;
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
   gate.foreignEpochs.clear();
+  gate.settled.clear();
   witnessesOf(state).reset();
   state.grace = NO_GRACE;
   // `origin` and `handedOn` stay: they lead to a range by its id, and to a key's history.

@@ -22,6 +22,8 @@ import { hearPurges, stopForLaterKeyspaces } from "../lineage/deleted-keyspaces.
 import { readRegistration } from "../nodes/registration.ts";
 import type { Handler } from "../serving.ts";
 import { highestForeignEpoch } from "./foreign-epochs.ts";
+import { hearImportMarks } from "./import-marks.ts";
+import { hearPartners } from "./partners.ts";
 
 /** Whether a node that asks for a session has to report first. To be asked after a root read. */
 export async function needsReport(
@@ -54,6 +56,12 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
   const unavailable = await readGroups(groups, [group], context);
   if (unavailable !== undefined) return failed(unavailable);
   if (groups.rootState.generation === 0) return ok({ header: headerOf(groups, group) });
+  if (isLast) {
+    const unheard =
+      (await hearPartners(groups, shard.value, request, context)) ??
+      (await hearImportMarks(groups, request, context));
+    if (unheard !== undefined) return failed(unheard);
+  }
   const foreign = await highestForeignEpoch(groups, request.marks, context);
   if (!foreign.ok) return foreign;
   const foreignEpoch = foreign.value;

@@ -77,7 +77,7 @@ export class StoredPages {
       if (offset > 0 && ++this.#passCount >= PROMPT_PASSES)
         this.#restsUntilMs = this.#agent.host.clock.nowMs() + this.#pageCount * RETRY_MS;
       const following = offset === 0 ? undefined : this.#following;
-      return { ...data, ...this.#reports, highest, following };
+      return { ...data, ...this.#reports, highest, following, partnerIds: beat.partnerIds };
     }
     this.#hasAdvanced = true;
     if (this.#following.size > 0) this.#relay(beat, token, data).catch(this.#onBug);

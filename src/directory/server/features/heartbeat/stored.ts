@@ -30,12 +30,18 @@ export interface StoredList extends StoredData, Reports {
   readonly highest: readonly KeyEpoch[];
   /** The shards that have had the earlier pages. undefined: there were none. */
   readonly following: ReadonlySet<GroupId> | undefined;
+  readonly partnerIds: readonly string[] | undefined;
 }
 
 export interface StoringNode {
   readonly services: ApiServices;
   readonly node: NodeIdentity;
   readonly stored: StoredList;
+}
+
+interface Page extends Omit<StoringNode, "stored">, Pick<StoredData, "spans"> {
+  readonly isLast: boolean;
+  readonly partnerIds?: readonly string[] | undefined;
 }
 
 interface Session {
@@ -76,7 +82,8 @@ export async function openWithStored(
     asking.add(session.group);
     return opened;
   }
-  const error = await reportSpans({ services, node, spans, isLast: true }, session, context);
+  const lastPage = { services, node, spans, isLast: true, partnerIds: stored.partnerIds };
+  const error = await reportSpans(lastPage, session, context);
   if (error !== undefined) return failed(error);
   reportedTo.add(session.group);
   return await openSession({ ...request, hasReportedEpochs: true }, context);
@@ -84,7 +91,7 @@ export async function openWithStored(
 
 /** Sends one page of the list to a restored shard. */
 export async function reportSpans(
-  page: Omit<StoringNode, "stored"> & Pick<StoredData, "spans"> & { readonly isLast: boolean },
+  page: Page,
   session: Session,
   context: CallContext,
 ): Promise<Refusal | undefined> {
@@ -92,7 +99,8 @@ export async function reportSpans(
   for (let at = 0; at === 0 || at < spans.length; at += ITEMS_MAX) {
     const marks = spans.slice(at, at + ITEMS_MAX).map((span) => toMark(node, span));
     const isLast = page.isLast && at + ITEMS_MAX >= spans.length;
-    const reported = await services.ownership.reportEpochs({ ...session, marks, isLast }, context);
+    const request = { ...session, marks, isLast, partnerIds: isLast ? page.partnerIds : undefined };
+    const reported = await services.ownership.reportEpochs(request, context);
     if (!reported.ok) return reported.error;
   }
   return undefined;

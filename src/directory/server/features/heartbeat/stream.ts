@@ -30,6 +30,7 @@ import { ActivityReports } from "./activity.ts";
 import { Bells } from "./bells.ts";
 import { FOREIGN, join } from "./joining.ts";
 import { type Agent, drain, JoinQueue, keyspacesOf, noticeFor, readToken } from "./membership.ts";
+import { PartnerChecks } from "./partner-checks.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
 import { RETRY_MS, sessionsOf, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
@@ -80,6 +81,7 @@ class NodeStream implements HeartbeatStream {
   readonly #call: HeartbeatCall;
   readonly #activity: ActivityReports;
   readonly #stored: StoredPages;
+  readonly #partners: PartnerChecks;
   #serversDigest = 0;
   #foreignSinceMs: number | undefined;
   #sent: { readonly token: Token; readonly bytes: Bytes } | undefined;
@@ -98,6 +100,7 @@ class NodeStream implements HeartbeatStream {
     this.#call = call;
     this.#activity = new ActivityReports(agent);
     this.#stored = new StoredPages(agent, () => this.#context(), call.onBug);
+    this.#partners = new PartnerChecks(agent.host);
   }
 
   async beat(beat: Beat): Answered<BeatAnswer> {
@@ -128,6 +131,8 @@ class NodeStream implements HeartbeatStream {
     this.#addShards(host.rootState.cluster?.shardGroups ?? []);
     if (this.#activity.isDue(beat))
       this.#activity.send(beat, token.value, this.#context()).catch(this.#call.onBug);
+    if (this.#partners.isDue(beat) && !sessionsOf(this.#shards).lacksSession)
+      this.#partners.check(beat, this.#context()).catch(this.#call.onBug);
     await this.#awaitRounds(this.#startRounds(beat, token.value, tickets.value), timeoutMs);
     return this.#answer(beat, token.value);
   }
@@ -341,6 +346,7 @@ class NodeStream implements HeartbeatStream {
         this.#shards.find(({ notice }) => notice !== "")?.notice ?? noticeFor(rootState, node),
       clusterId: token.clusterId,
       drops: draft.drops,
+      removedPartnerIds: this.#partners.takeRemoved(),
       servers: this.#newServers(),
     };
     const amended = this.#stored.amend(answer, beat, sessionsOf(this.#shards));

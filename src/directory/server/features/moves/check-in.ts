@@ -18,6 +18,8 @@ import { PROBES_MAX } from "../../../../common/wire/limits.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
+import { importMarksFor } from "../backups/import-marks.ts";
+import { removedPartners } from "../backups/partners.ts";
 import { refuseOlderMover } from "../cluster/fleet.ts";
 import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
@@ -26,8 +28,19 @@ import { addressOf, readShard, sourceOf } from "./reading.ts";
 import { storeNewsOf, storeNoteOf } from "./stores.ts";
 import { copiesRefusedBy } from "./tool-room.ts";
 
-/** Only a read, unless the node is new, has changed, or has deleted something. */
 export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
+  const answered = await checkInWithShard(groups, request, context);
+  const { group, owner, partnerIds } = request;
+  const session = groups.shards.get(group)?.state.sessions.get(owner.nodeId);
+  // A node without a session may have yet to report what it remembers to a restored cluster.
+  if (!answered.ok || session?.incarnation !== owner.incarnation) return answered;
+  const importMarks = await importMarksFor(groups, request, context);
+  const removedPartnerIds = await removedPartners(groups, { ...owner, partnerIds }, context);
+  return ok({ ...answered.value, importMarks, removedPartnerIds });
+};
+
+/** Only a read, unless the node is new, has changed, or has deleted something. */
+const checkInWithShard: Handler<"checkIn"> = async (groups, request, context) => {
   const { address, group, owner } = request;
   const { incarnation, nodeId } = owner;
   const read = await readShard(groups, group, context);

@@ -33,7 +33,7 @@ import type { Answered } from "../../peers/methods.ts";
 
 const NONE: OldCopies = { retired: 0, ordered: 0 };
 
-const OLD_COPIES: ShardQuery<string, OldCopies> = shardQuery(
+export const OLD_COPIES: ShardQuery<string, OldCopies> = shardQuery(
   "OldCopies",
   text,
   struct({ retired: uint, ordered: uint }),
@@ -268,7 +268,7 @@ export const ROOT_ERRORS: Phrases<"nodeNotFound" | "nodeRestarted"> = {
 // Counts the copies that have moved away from a storage node and are still on its disk. A copy is
 // first retired, then its deletion is ordered, and it counts until the node has confirmed that.
 
-interface OldCopies {
+export interface OldCopies {
   readonly retired: number;
   readonly ordered: number;
 }

@@ -261,6 +261,7 @@ export class Follower implements LinkedCopy {
   }
 
   async #open(): Promise<Session> {
+    await this.#with.lineage?.history.notePartners([this.name.nodeId]);
     const { descriptor, parts: holdings, range } = this.#of;
     const { epoch, span } = descriptor;
     const sender = {

@@ -277,6 +277,7 @@ export class LeaseModel {
       case "reportEpochs":
       case "reportClaims":
       case "reportPurges":
+      case "awaitPartners":
       case "resumeGrants":
       case "showEpochs":
       case "noteWitnesses":
