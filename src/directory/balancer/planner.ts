@@ -22,6 +22,7 @@ import { expectReturns, goHome } from "./choose/policies/go-home.ts";
 import { isolate } from "./choose/policies/isolate.ts";
 import { repairCopies } from "./choose/policies/repair.ts";
 import { rescue } from "./choose/policies/rescue.ts";
+import { spreadCopies } from "./choose/policies/spread-copies.ts";
 import { failOverManual, placeUnowned } from "./choose/policies/place-unowned.ts";
 import { queueForTurns } from "./choose/turn-demands.ts";
 import type { Readiness } from "./observe/readiness/readiness.ts";
@@ -44,6 +45,7 @@ const POLICIES: readonly Policy[] = [
   drain,
   rescue,
   isolate,
+  spreadCopies,
   goHome,
   balanceCounts,
   balanceCopies,

@@ -69,6 +69,7 @@ const HARM_OF: Readonly<Record<ProblemKind, (typeof HARMS)[number]>> = {
   backupsFail: "marginLost",
   minInSyncLow: "marginLost",
   replicasLow: "marginLost",
+  copiesShareMachine: "marginLost",
   storeReplaced: "marginLost",
   headroomLow: "marginLost",
 

@@ -27,8 +27,8 @@ export async function registerProcess(
   const { zone = "", labels = {}, capacity = 0 } = options;
   const keyspaces = options.keyspaces === "all" ? undefined : options.keyspaces;
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
-  const { keepsState, keyRules, member } = options;
-  const more = { member, keepsState, ...(options.users && { reportsReadiness: true }) };
+  const { keepsState, keyRules, machine, member } = options;
+  const more = { machine, member, keepsState, ...(options.users && { reportsReadiness: true }) };
   const send = (endMs: number, exclusiveAddress?: boolean): Promise<RegisterAnswer> =>
     client.ownership.register(
       { ...request, severalShards: true, exclusiveAddress, keyRules, ...more },

@@ -40,6 +40,8 @@ export interface SeatOptions extends WaitOptions {
   readonly keyRules?: readonly string[] | undefined;
   /** Set by `cadastre.join` for a store that can serve keyspaces with state. Default: false. */
   readonly keepsState?: boolean | undefined;
+  /** That of the open data directory. Copies go to different machines. Default: not stated. */
+  readonly machine?: string | undefined;
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The node's capacity, in units of the operator's choice; 0: not stated. */
@@ -132,6 +134,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   exclusiveAddress: true,
   keyRules: true,
   keepsState: true,
+  machine: true,
   zone: true,
   labels: true,
   capacity: true,

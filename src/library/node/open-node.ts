@@ -6,6 +6,7 @@
 import { knownOptions } from "../../common/base/text/unknown-options.ts";
 import { untilAvailable } from "../client/until-available.ts";
 import { SEAT_OPTIONS, type SeatOptions } from "../fence/seat-options.ts";
+import type { NodeData } from "../fence/stores/node-data.ts";
 import { freshNonce } from "../fence/process/fresh-nonce.ts";
 import { OwnMeasures } from "../fence/load/own-measures.ts";
 import { registerProcess } from "../fence/registration.ts";
@@ -93,8 +94,7 @@ export async function openNode<Node>(
     seat = await takeLocalSeat(host, stopped, {
       ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,
-      dataUuid: data.dataUuid,
-      start: data.start,
+      ...identityOf(data),
       nodeId: options.id,
       reportLoad: measures !== undefined,
       keepsState: keepsState(options.mover) || undefined,
@@ -152,6 +152,10 @@ function usersOf(
     decideBounds: life.decideBounds,
     onGone: (keyspace) => observer.onKeyspaceGone(keyspace),
   };
+}
+
+function identityOf(data: NodeData): Pick<SeatOptions, "dataUuid" | "machine" | "start"> {
+  return { dataUuid: data.dataUuid, machine: data.machine, start: data.start };
 }
 
 /** A worker states its process, and a storage node its address and key rules. */

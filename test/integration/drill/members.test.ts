@@ -65,5 +65,6 @@ test("all servers move to new addresses in turn", LONG, async () => {
       "cluster.id": (await servers.status()).clusterId,
     }),
   );
-  expect((await servers.status()).problems).toEqual([]);
+  // The drill's machines have one kernel.
+  expect((await servers.status()).problems).toMatchObject([{ kind: "copiesShareMachine" }]);
 });

@@ -41,7 +41,7 @@ export function moveToBest(
   const isAble = (node: NodeView): boolean => fitnessOf(keyspace.view, node).waits !== "overdue";
   const isOwners = fromNodeId === range.ownerId;
   const fit = isOwners ? fittest(keyspace.view, legal.filter(isAble), range) : legal;
-  const best = preferredTargets(draft.copies, range, fit);
+  const best = preferredTargets(draft.copies, range, fit, fromNodeId);
   const hasIntended = best.some(({ nodeId }) => range.intendedIds.includes(nodeId));
   const mayWait = !hasIntended && fromNodeId === undefined;
   if (mayWait && awaitedIds(draft.copies, keyspace.view, range).length > 0) return "stays";

@@ -5,12 +5,14 @@
 
 import type { Revision } from "../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { machinesOf } from "../../machine/root/registry/machines.ts";
 import { keyspaceProfile, replicaCount, type RootState } from "../../machine/root/state.ts";
 import { isLost, isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { type DropCopies, isAtRest } from "../../machine/shard/moves/surplus.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import { isSound, reaches, ruleAgainst } from "../view/rules/eligibility.ts";
+import { mateCount } from "../view/rules/machines.ts";
 import type { ClusterView } from "../view/cluster.ts";
 import { TUNING } from "../tuning.ts";
 import type { ViewSource } from "../view/read-cluster.ts";
@@ -120,5 +122,8 @@ function leastUseful(
     (left, hasFlaw) => (left.some(hasFlaw) ? left.filter(hasFlaw) : left),
     ids.filter((id) => id !== owner.nodeId),
   );
-  return worst.toSorted((a, b) => (byNode.get(b) ?? 0) - (byNode.get(a) ?? 0))[0];
+  const placement = { machines: machinesOf(root) };
+  const matesOf = (nodeId: string): number => mateCount(placement, { copyIds: ids }, nodeId);
+  const countOf = (nodeId: string): number => byNode.get(nodeId) ?? 0;
+  return worst.toSorted((a, b) => matesOf(b) - matesOf(a) || countOf(b) - countOf(a))[0];
 }

@@ -71,8 +71,8 @@ function explainNextStep(
   }
   const judge = (why: string, reason: string, fromNodeId?: string): Explanation => {
     const legal = receivers(copies, view).filter((to) => mayReceive(copies, range, to, fromNodeId));
-    if (legal.length > 0)
-      return explainNextCopy(range, preferredTargets(copies, range, legal), { why, reason });
+    const best = preferredTargets(copies, range, legal, fromNodeId);
+    if (best.length > 0) return explainNextCopy(range, best, { why, reason });
     const message = `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`;
     return { reason: "noLegalTarget", message };
   };

@@ -6,6 +6,7 @@ import type { MoveRecord } from "../../machine/shard/moves/records.ts";
 import type { AbortedMoves } from "../observe/failed-moves.ts";
 import type { Setback } from "../observe/setbacks.ts";
 import type { ClusterView, KeyspaceView, RangeView } from "./cluster.ts";
+import type { Machines } from "./rules/machines.ts";
 
 export type Past<Facts> = Setback<Facts> & { readonly agoMs: number };
 
@@ -53,6 +54,8 @@ export interface CopiedKeyspace {
   readonly empty: Iterable<CopiedRange>;
   /** Owned ranges that have enough copies, but not on all their intended replicas. */
   readonly withStandIns: Iterable<CopiedRange>;
+  /** The search for ranges whose copies could be on more machines. */
+  readonly sharing?: { isOver(): boolean; ranges(): Iterable<CopiedRange> };
   /** The ranges that their owners cannot serve. */
   readonly unready: Iterable<CopiedRange>;
   ownedBy(nodeId: string): Iterable<CopiedRange>;
@@ -72,6 +75,7 @@ export interface CopiesView {
   readonly restingCounts?: ReadonlyMap<string, number>;
   /** By node id. */
   readonly zones: ReadonlyMap<string, string>;
+  readonly machines?: Machines;
   readonly active: readonly MoveRecord[];
   /** Returns undefined unless the latest moves to the node were aborted. */
   abortedTo?(nodeId: string): Past<MoveRecord> | undefined;

@@ -5,6 +5,7 @@
 import { thinOut } from "../../../common/base/collections/thin-out.ts";
 import { defined } from "../../../common/base/assert.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { machinesOf } from "../../machine/root/registry/machines.ts";
 import { keyspaceProfile, repairAfterMs, replicaCount } from "../../machine/root/state.ts";
 import { isDeleting } from "../../machine/shard/moves/copies.ts";
 import { isStalled } from "../../machine/shard/moves/in-sync.ts";
@@ -19,9 +20,11 @@ import type {
 import type { ClusterView, KeyspaceView, RangeView } from "./cluster.ts";
 import { TUNING } from "../tuning.ts";
 import { clusterView, rangeView, type ViewSource } from "./read-cluster.ts";
+import type { Machines } from "./rules/machines.ts";
 import { isUsable } from "./rules/missing-copies.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView } from "./copies.ts";
 import { isBelowMinInSync } from "./rules/urgency.ts";
+import { SpreadSearch } from "./spread-search.ts";
 
 export interface LiveCopiesView extends CopiesView {
   rangeOf(keyspace: Keyspace, slot: RangeSlot): CopiedRange;
@@ -49,11 +52,13 @@ export function copiesView(
   const { shard } = source;
   const active = shard.moves.active.toValues();
   const cluster = clusterView(source, local);
-  const ranges = new Ranges(source, cluster);
+  const machines = new Map(machinesOf(source.root).entries());
+  const ranges = new Ranges(source, cluster, machines);
   const zones = new Map([...shard.moves.movers.entries()].map(([id, { zone }]) => [id, zone]));
   return {
     cluster,
     zones,
+    machines,
     active,
     abortedTo(nodeId) {
       const setback = source.observations.failedMoves.byTarget.of(nodeId);
@@ -71,8 +76,10 @@ export function copiesView(
 class Ranges {
   readonly #source: ViewSource;
   readonly #cluster: ClusterView;
+  readonly #machines: Machines;
 
-  constructor(source: ViewSource, cluster: ClusterView) {
+  constructor(source: ViewSource, cluster: ClusterView, machines: Machines) {
+    this.#machines = machines;
     this.#cluster = cluster;
     this.#source = source;
   }
@@ -101,6 +108,7 @@ class Ranges {
       view,
       copyCount,
       copyCounts,
+      sharing: this.#sharing(keyspace, view),
       unowned: this.#all(view.unowned),
       unready: this.#unready(view),
       repairAfterMs: repairAfterMs(root, keyspaceId),
@@ -140,6 +148,13 @@ class Ranges {
     if (setback === undefined) return undefined;
     const isUrgent = failure !== undefined || isBelowMinInSync(this.#source, record);
     return { ...setback, agoMs: logTimeMs - setback.atMs, isUrgent };
+  }
+
+  #sharing(keyspace: Keyspace, view: KeyspaceView): NonNullable<CopiedKeyspace["sharing"]> {
+    const fleet = { cluster: this.#cluster, machines: this.#machines };
+    const search = new SpreadSearch(this.#source, fleet, keyspace, view);
+    const read = (slot: RangeSlot): CopiedRange => this.of(rangeView(this.#source, keyspace, slot));
+    return { isOver: () => search.isOver(), ranges: () => search.next().map(read) };
   }
 
   *#damaged(

@@ -26,6 +26,7 @@ import {
   silentFleetFindings,
 } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
+import { sharedMachineFindings } from "./shared-machines.ts";
 import { named, releaseText, suspicionText } from "../../balancer/explain/crashes.ts";
 import { BLAME_TUNING, crashesText } from "../../balancer/observe/blame/suspects.ts";
 import type { ClusterView } from "../../balancer/view/cluster.ts";
@@ -86,6 +87,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
         ...strayFindings(shard, source.nowMs),
         ...rangeFindings(source, cluster),
         ...awaitedCopyFindings(source),
+        ...sharedMachineFindings(source),
         ...keyRuleFindings(source, shard),
         ...misplacedFindings(source),
         ...silentFleetFindings(source, shard),

@@ -65,7 +65,9 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const answers = await Promise.all(shardGroups.map((one) => askShard(groups, health, one, rest)));
   const parts = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
   const root = groups.rootState;
-  const findings = withTotals(root, parts);
+  const isExpected = ({ kind }: Finding): boolean =>
+    kind === "copiesShareMachine" && groups.facts.isDevelopment === true;
+  const findings = withTotals(root, parts).filter((finding) => !isExpected(finding));
   const present = parts.flatMap((part) => part.present);
   // While a restore keeps sessions from opening, a node without one need not be down.
   const isShut = findings.some((one) => one.kind === "restoreWaits" && one.subject !== "reports");

@@ -13,6 +13,7 @@ export type Notice =
   | "headroomLow"
   | "drainBlocked"
   | "replicasLow"
+  | "copiesShareMachine"
   | "rangesUneven"
   | "rangesUngranted"
   | "nodeIdle"
@@ -56,6 +57,11 @@ export const NOTICE_WORDS: Readonly<Record<Notice, Words>> = {
     "notice",
     `keyspace ${subject}: one lost disk loses data`,
     `keep three copies with \`${commandLine("keyspace update", [subject], { replicas: 3 })}\``,
+  ],
+  copiesShareMachine: ({ count, subject }) => [
+    "notice",
+    `keyspace ${subject}: copies of ${counted(count, "range")} share a machine`,
+    "run its nodes on as many machines as it has replicas, and the copies move there",
   ],
   rangesUneven: ({ count, subject }) => [
     "notice",

@@ -26,6 +26,7 @@ import {
 } from "./registry/address-claims.ts";
 import { putFleetReport } from "./registry/fleet.ts";
 import { forgottenNodesOf } from "./registry/forgotten-nodes.ts";
+import { machinesTable, putMachine } from "./registry/machines.ts";
 import {
   claimBytes,
   claimedRulesTable,
@@ -202,6 +203,7 @@ export const NODES: RootFeature<"nodes"> = {
     overridesTable,
     reportingTable,
     membersTable,
+    machinesTable,
     claimTimesTable,
     keyRulesTable,
     claimedRulesTable,
@@ -219,6 +221,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
     keepsState,
     keyRules,
     keyspaces = [],
+    machine,
     member,
     rebinding,
     reportsReadiness,
@@ -257,6 +260,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   else keepers.delete(nodeId);
   noteClaim(state, command);
   putKeyRules(state, nodeId, keyRules);
+  putMachine(state, nodeId, machine);
   putFleetReport(state, nodeId, fleetVersion);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
@@ -387,6 +391,7 @@ function removeNode(
   state.addressSequences.delete(nodeId);
   state.reportingNodes.delete(nodeId);
   state.nodeMembers.delete(nodeId);
+  putMachine(state, nodeId, undefined);
   claimTimesOf(state).delete(nodeId);
   stateKeepersOf(state).delete(nodeId);
   storePositionsOf(state).delete(nodeId);

@@ -140,7 +140,7 @@ export interface ServerConfig {
   readonly shardReplicas?: number;
   /** The cluster version does not rise above it while this server is a member. */
   readonly maxClusterVersion?: number;
-  /** All runs on one machine, so a keyspace that omits `replicas` takes writes on one node. */
+  /** State without `replicas` takes writes on one node, and a shared machine is no problem. */
   readonly development?: boolean;
   /** `ownHosts` are the names in this configuration, which `status` and the console show. */
   readonly http?: HttpSettings & { readonly ownHosts?: readonly string[] };

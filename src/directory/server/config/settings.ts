@@ -66,7 +66,7 @@ export const SETTINGS: readonly Setting[] = [
   setting(
     "development",
     "yaml",
-    "true: as `cadastre dev`, acknowledge state on one disk by default",
+    "true: as on `cadastre dev`, state needs one disk by default, and one machine is no problem",
   ),
   setting(
     "nodes.expireAfterMs",

@@ -10,8 +10,9 @@
  */
 
 import { existsSync } from "node:fs";
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
+import { hostname } from "node:os";
 import path from "node:path";
 import type { Level } from "level";
 import type { Epoch } from "../../../common/base/brands.ts";
@@ -75,6 +76,8 @@ export interface NodeData extends EpochMemory {
    * expire.
    */
   readonly start: ProcessStart | undefined;
+  /** Equal for all nodes on this machine, also in containers. It may change with a reboot. */
+  readonly machine?: string | undefined;
   /**
    * Durably increments the start count, so that the next process on this data cannot prove this one
    * dead while a clone of it is running. Rejects if the storage fails.
@@ -115,7 +118,8 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   try {
     const loaded = await load(store, folder);
     const start = await noteStart(store, lock, loaded.startCount);
-    return new LevelNodeData({ folder: path.resolve(folder), store, closeStore, start, ...loaded });
+    const place = { folder: path.resolve(folder), machine: await machineName() };
+    return new LevelNodeData({ ...place, store, closeStore, start, ...loaded });
   } catch (error) {
     await closeStore();
     if (error instanceof NodeDataError) throw error;
@@ -174,6 +178,7 @@ async function putStartCount(store: Level<string, string>, count: number): Promi
 class LevelNodeData implements NodeData {
   readonly dataUuid: string;
   readonly start: ProcessStart | undefined;
+  readonly machine: string;
   readonly storeSerial: number;
   readonly predatesStoreSerial: boolean;
   readonly storeIds: StoreIds | undefined;
@@ -210,6 +215,7 @@ class LevelNodeData implements NodeData {
   constructor(
     opened: Meta & {
       readonly folder: string;
+      readonly machine: string;
       readonly store: Level<string, string>;
       readonly closeStore: () => Promise<void>;
       readonly start: ProcessStart | undefined;
@@ -226,6 +232,7 @@ class LevelNodeData implements NodeData {
         return this.#inTurn(() => this.#write([]));
       },
     };
+    this.machine = opened.machine;
     this.storeSerial = storeSerial ?? 0;
     this.predatesStoreSerial = storeSerial === undefined;
     this.storeIds = storeIds;
@@ -404,6 +411,15 @@ async function readBootId(): Promise<string | undefined> {
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Containers on one host share its boot id, whereas each has its own host name, and often the
+ * `/etc/machine-id` of its image (decision 0158). The digest makes any host name a valid name.
+ */
+async function machineName(): Promise<string> {
+  const bootId = await readBootId();
+  return bootId ?? createHash("sha256").update(hostname()).digest("hex");
 }
 
 // Keeps a real node's data directory out of a trial restore (decision 0043). The directory records

@@ -345,6 +345,7 @@ export const SAMPLES: Samples = {
         labels,
         capacity: whole<number>(),
         member: orNone(name),
+        machine: orNone(name),
         keyRules: orNone(list(name, 1)),
         keepsState: orNone(fc.constant(true)),
         exclusiveAddress: fc.constantFrom(true, undefined),

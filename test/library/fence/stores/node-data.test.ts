@@ -115,6 +115,12 @@ test("every start is counted, with the boot and the locked file of this process 
   expect(starts).toEqual([1, 2, 3].map((startCount) => ({ ...lock, startCount })));
 });
 
+test("the machine is the kernel's boot id, which containers on one host share", async () => {
+  const data = await openNodeData(dataDir);
+  await data.close();
+  expect(data.machine).toBe(readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
+});
+
 test("a copy of the directory has another locked file, so that it proves nothing (law 13)", async () => {
   const original = await openNodeData(dataDir);
   // Copied while it is open: the start was counted then, and not when it was closed.

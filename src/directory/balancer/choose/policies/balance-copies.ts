@@ -5,9 +5,10 @@
 
 import { moveTo, moveToBest, restMs } from "../copy-moves.ts";
 import { delayLeftMs } from "../../view/rules/missing-copies.ts";
+import { leastShared, spreadGain } from "../../view/rules/machines.ts";
 import { mayReceive, receivers } from "../../view/rules/copy-targets.ts";
 import { balanceWaitMs, targetWaitMs } from "../../view/rules/move-waits.ts";
-import { type CopiedKeyspace, COPY_TUNING } from "../../view/copies.ts";
+import { type CopiedKeyspace, type CopiedRange, COPY_TUNING } from "../../view/copies.ts";
 import type { Draft } from "../draft.ts";
 import { suitsBalance } from "../../view/rules/ready-nodes.ts";
 import {
@@ -48,12 +49,25 @@ function replaceStandIns(draft: Draft, keyspace: CopiedKeyspace): void {
     const intended = targets.filter(({ nodeId }) => intendedIds.includes(nodeId));
     for (const fromNodeId of copyIds) {
       if (fromNodeId === ownerId || intendedIds.includes(fromNodeId)) continue;
-      moveToBest(draft, keyspace, { cause: "rules", range, fromNodeId }, intended);
+      const apart = keepingSpread(draft, range, fromNodeId, intended);
+      moveToBest(draft, keyspace, { cause: "rules", range, fromNodeId }, apart);
     }
   }
 }
 
-/** Moves copies from the heaviest nodes to the lightest that the zone rule allows. */
+/** The targets to which the copy can move without putting more copies on one machine. */
+function keepingSpread(
+  { copies }: Draft,
+  range: CopiedRange,
+  fromNodeId: string,
+  targets: readonly NodeView[],
+): NodeView[] {
+  return targets.filter(
+    ({ nodeId: toNodeId }) => spreadGain(copies, range, { fromNodeId, toNodeId }) >= 0,
+  );
+}
+
+/** Moves copies from the heaviest nodes to the lightest that zones and machines allow. */
 function balance(draft: Draft, keyspace: CopiedKeyspace): void {
   const { view } = keyspace;
   if (keyspace.copyCount > 1 && expectsCopies(draft, keyspace)) return;
@@ -75,13 +89,13 @@ function balance(draft: Draft, keyspace: CopiedKeyspace): void {
 }
 
 /** Until absent nodes are back with their copies, the counts show an imbalance that will pass. */
-function expectsCopies(draft: Draft, keyspace: CopiedKeyspace): boolean {
+export function expectsCopies(draft: Draft, keyspace: CopiedKeyspace): boolean {
   if (keyspace.isRepairing || draft.delayed.has(keyspace)) return true;
   const nodes = [...draft.copies.cluster.nodes.values()];
   return nodes.some((node) => node.awayMs !== undefined && delayLeftMs(node, keyspace) > 0);
 }
 
-/** Moves one copy of the node. The zone rule may keep all of them where they are. */
+/** Moves one copy of the node. Zones and machines may keep all of them where they are. */
 function shed(
   draft: Draft,
   keyspace: CopiedKeyspace,
@@ -95,14 +109,15 @@ function shed(
   for (const range of some(ranges)) {
     if (!draft.budget.spend(targets.length) || illegalCount === COPY_TUNING.illegalMax) break;
     const owner = draft.copies.cluster.nodes.get(range.ownerId ?? "");
-    const legal = targets
+    const legal = keepingSpread(draft, range, nodeId, targets)
       .filter((to) => mayReceive(draft.copies, range, to, nodeId))
       .filter((to) =>
         owner === from
           ? mayTakeForBalance(from, to) && suitsBalance(range, to)
           : reaches(owner, to),
       );
-    const to = draft.copyShares.lightest(keyspace.view, legal);
+    const apart = leastShared(draft.copies, range, legal, nodeId);
+    const to = draft.copyShares.lightest(keyspace.view, apart);
     if (to === undefined) illegalCount++;
     if (to === undefined || balanceWaitMs(range) > 0) continue;
     if (draft.budget.slots.full("balance", to.nodeId) !== undefined) return "wait";

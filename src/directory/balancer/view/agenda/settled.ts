@@ -44,6 +44,7 @@ export class Settlement {
     const { copyCount, copyCounts, view } = keyspace;
     if (this.#mustVacate(view, copyCounts)) return false;
     if (copyCount > 1 && this.#mayRepair(keyspace)) return false;
+    if (copyCount > 1 && keyspace.sharing?.isOver() === false) return false;
     if (!allowsBalance(view) || !this.#copies) return true;
     const receivers = eligible.filter(({ hasMover }) => hasMover === true);
     this.#copyShares ??= copySharesOf(this.#cluster, this.#copies);

@@ -5,6 +5,7 @@
 import { takesShare } from "./ready-nodes.ts";
 import { obstacleOf, reaches, ruleAgainst } from "./eligibility.ts";
 import type { KeyspaceView, NodeView } from "../cluster.ts";
+import { leastShared } from "./machines.ts";
 import { hasFailedAt } from "./move-waits.ts";
 import { hasRoomFor, noRoomText } from "./room.ts";
 import { type CopiedRange, type CopiesView, COPY_TUNING } from "../copies.ts";
@@ -77,23 +78,32 @@ export function moverMismatch(a: NodeView, b: NodeView): string | undefined {
 
 /** The best of the legal targets. Each preference narrows the choice only if some node meets it. */
 export function preferredTargets(
-  { cluster }: CopiesView,
+  copies: CopiesView,
   range: CopiedRange,
   legal: readonly NodeView[],
+  fromNodeId: string | undefined,
 ): readonly NodeView[] {
   const { aborted, intendedIds, ownerId, retiredIds } = range;
-  const owner = cluster.nodes.get(ownerId ?? "");
-  const preferences: readonly ((node: NodeView) => boolean)[] = [
+  const owner = copies.cluster.nodes.get(ownerId ?? "");
+  const promising = narrowed(legal, [
     (node) => reaches(owner, node),
     (node) => !hasFailedAt(range, node),
     (node) => node.nodeId !== aborted?.facts.move.toNodeId || !hasFailedAt(range, node),
     ({ blame }) => blame === undefined,
+  ]);
+  return narrowed(leastShared(copies, range, promising, fromNodeId), [
     ({ nodeId }) => intendedIds.includes(nodeId),
     ({ nodeId }) => retiredIds.includes(nodeId),
-  ];
+  ]);
+}
+
+function narrowed(
+  all: readonly NodeView[],
+  preferences: readonly ((node: NodeView) => boolean)[],
+): readonly NodeView[] {
   return preferences.reduce(
     (nodes, isMet) => (nodes.some(isMet) ? nodes.filter(isMet) : nodes),
-    legal,
+    all,
   );
 }
 

@@ -48,6 +48,8 @@ export interface RegisterNode {
   readonly keepsState?: boolean | undefined;
   /** The highest fleet version that it supports. From cluster version 9. */
   readonly fleetVersion?: number | undefined;
+  /** The name that the nodes of one machine share. From cluster version 9. */
+  readonly machine?: string | undefined;
 }
 
 export interface KeyRules {
@@ -79,6 +81,7 @@ const keyRules = struct<KeyRuleClaim>({
   rules: list(text),
   checkedRevision: revision,
 });
+const withState = { ...withAddress, keyRules: optional(keyRules), keepsState: optional(bool) };
 
 /** The server fills these in, or drops them, by the cluster's state and version. */
 const UNREQUESTED = {
@@ -89,6 +92,7 @@ const UNREQUESTED = {
   keyRules: undefined,
   keepsState: undefined,
   fleetVersion: undefined,
+  machine: undefined,
 };
 
 export const REGISTER_NODE_FORMS: Omit<
@@ -144,12 +148,13 @@ export const REGISTER_NODE_FORMS: Omit<
       tag: 60,
       version: FLEET_AWARE_VERSION,
       when: "fleetVersion",
-      fields: struct({
-        ...withAddress,
-        keyRules: optional(keyRules),
-        keepsState: optional(bool),
-        fleetVersion: uint,
-      }),
+      fields: struct({ ...withState, fleetVersion: uint }),
+    },
+    {
+      tag: 75,
+      version: FLEET_AWARE_VERSION,
+      when: "machine",
+      fields: struct({ ...withState, fleetVersion: optional(uint), machine: text }),
     },
   ],
   asRequested: (command) => ({ ...command, ...UNREQUESTED }),

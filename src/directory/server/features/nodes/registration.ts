@@ -97,6 +97,7 @@ async function submitRegistration(
     ? await prepareRebinding(groups, known, keyspaces, context)
     : ok(undefined);
   if (!rebinding.ok) return rebinding;
+  const isFleetAware = groups.rootState.version >= FLEET_AWARE_VERSION;
   const command = {
     ...stated,
     reportsReadiness,
@@ -104,8 +105,8 @@ async function submitRegistration(
     member: member || undefined,
     exclusiveAddress: isExclusive || undefined,
     keyRules: keyRules.value,
-    fleetVersion:
-      groups.rootState.version >= FLEET_AWARE_VERSION ? request.fleetVersion : undefined,
+    fleetVersion: isFleetAware ? request.fleetVersion : undefined,
+    machine: isFleetAware ? request.machine : undefined,
     keepsState: keepsState || undefined,
   };
   const answered = await askRoot(groups, { requestId, command }, context);
