@@ -201,7 +201,8 @@ function awaitCopiesText(
   });
   return (
     `it waits for a node with an in-sync copy (${states.join(", ")}); ` +
-    `start or repair ${ids.join(" or ")}`
+    `start or repair ${ids.join(" or ")}, or if all their disks are lost, follow ` +
+    '"Accepting a loss" in docs/reference/replication.md'
   );
 }
 
