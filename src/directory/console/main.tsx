@@ -19,8 +19,8 @@ import type {
   Query,
   Status,
 } from "./records.tsx";
-import { usePaints, useQuery } from "./remembered.tsx";
-import { Inactive, Verdict } from "./verdict.tsx";
+import { usePaints, useQuery, useScrolling } from "./remembered.tsx";
+import { Inactive, OtherConsoles, Verdict } from "./verdict.tsx";
 
 const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
 const FIRST_PAGE = { pageSize: "1000", allowPartial: "true" };
@@ -53,7 +53,8 @@ function titleOf({ end, id = "", keyspace, page = "map", start }: Query): string
   return Object.entries(TABS).find(([name]) => name === page)?.[1] ?? "No such page";
 }
 
-function Banner({ problem }: { problem: Problem }): VNode {
+function Banner({ cluster, problem }: { cluster: Cluster; problem: Problem }): VNode {
+  const { status, statusAsOfMs } = cluster;
   // A page that was loaded without TLS is denied once the server requires it.
   const isEncrypted = location.protocol === "https:";
   const signIn = (event: Event): void => {
@@ -72,6 +73,11 @@ function Banner({ problem }: { problem: Problem }): VNode {
         </form>
       ) : (
         <div>Figures that cannot be read now are missing, or marked as old. Trying again…</div>
+      )}
+      {status !== undefined && statusAsOfMs !== undefined && problem.reason !== "DENIED" && (
+        <div>
+          <OtherConsoles status={status} />
+        </div>
       )}
     </div>
   );
@@ -118,6 +124,7 @@ function useCluster(): {
 
 function Console(): VNode {
   const query = useQuery();
+  useScrolling();
   const { cluster, hasLists, problem, trends } = useCluster();
   const { status } = cluster;
   const isStale = problem !== undefined || cluster.asOfMs !== undefined;
@@ -153,7 +160,7 @@ function Console(): VNode {
           ) : (
             <Inactive status={status} details={abstention.details} />
           ))}
-        {problem !== undefined && !isExplained && <Banner problem={problem} />}
+        {problem !== undefined && !isExplained && <Banner cluster={cluster} problem={problem} />}
         {(hasLists || query["page"] === "servers") && (
           <Page cluster={cluster} query={query} trends={trends} />
         )}

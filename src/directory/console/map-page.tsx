@@ -2,6 +2,7 @@
 // The URL names the keyspace, the span and the searched keys, so the back button zooms out.
 import type { VNode } from "preact";
 import { bytesToHex } from "../../common/base/bytes.ts";
+import { commandLine, shellWord } from "../../common/base/text/command-line.ts";
 import { usePolled } from "./api.tsx";
 import { RecentEvents } from "./events.tsx";
 import { KeyspaceHotKeys } from "./hot-keys.tsx";
@@ -27,6 +28,9 @@ import { Strip } from "./strip.tsx";
 const STRIPS_MAX = 4;
 /** The parameter of a search is this and the name of its keyspace. */
 const SEARCH = "key.";
+const CREATE_TRIAL = "cadastre keyspace create demo --split-at g,m,t --data none --placement auto";
+const TRIAL_KEYSPACE = "demo";
+const TRIAL_NODE_IDS = ["n1", "n2", "n3"];
 
 export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
   const { keyspace: chosen } = query;
@@ -46,14 +50,7 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
         .map((name) => (
           <Unlisted cluster={cluster} what="keyspace" name={name} />
         ))}
-      {cluster.keyspaces.length === 0 && (
-        <section>
-          <h2>
-            No keyspace yet <Old asOf={[cluster.asOfMs]} />
-          </h2>
-          <Command line="cadastre keyspace create demo --split-at g,m,t --placement auto" />
-        </section>
-      )}
+      <FirstSteps cluster={cluster} />
       {shown.map((keyspace) => (
         <KeyspaceMap key={keyspace.name} cluster={cluster} keyspace={keyspace} query={query} />
       ))}
@@ -68,6 +65,56 @@ export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }):
       <NodeTable cluster={cluster} />
       <RecentEvents cluster={cluster} />
     </>
+  );
+}
+
+/** Leads an empty cluster to ranges that spread and fail over. A command stays until it has run. */
+function FirstSteps({ cluster }: { cluster: Cluster }): VNode | null {
+  const { keyspaces, nodes, status } = cluster;
+  const isEmpty = keyspaces.length === 0;
+  const missingIds = TRIAL_NODE_IDS.filter((id) => !nodes.some(({ nodeId }) => nodeId === id));
+  if (status === undefined) return null;
+  if (!isEmpty && !(isTrial(cluster) && missingIds.length > 0)) return null;
+  const endpoints = status.servers.map(({ grpcAddress }) => grpcAddress).join();
+  // A node's directory belongs to one cluster, and the next trial may start in the same folder.
+  const runLine = (id: string): string => {
+    const folder = `${id}-${status.header.clusterId.slice(0, 8)}`;
+    return commandLine("node run", [id], { keyspace: TRIAL_KEYSPACE, "data-dir": folder });
+  };
+  return (
+    <section class="steps">
+      <h2>
+        {isEmpty ? "No keyspace yet" : "Start the nodes"} <Old asOf={[cluster.asOfMs]} />
+      </h2>
+      <p>
+        Point each terminal at this cluster
+        {location.protocol === "https:" && ", and set CADASTRE_CREDENTIALS to an admin's file"}:
+      </p>
+      <Command line={`export CADASTRE_ENDPOINTS=${shellWord(endpoints)}`} />
+      {isEmpty && (
+        <>
+          <p>Create a keyspace of four ranges without data:</p>
+          <Command line={CREATE_TRIAL} />
+        </>
+      )}
+      {missingIds.length > 0 && (
+        <p>
+          Start each node in a terminal of its own. The ranges spread over the nodes, and fail over
+          when you kill one.
+        </p>
+      )}
+      {missingIds.map((id) => (
+        <Command line={runLine(id)} />
+      ))}
+    </section>
+  );
+}
+
+/** These nodes serve nothing, so they are offered to no cluster that has anything else. */
+function isTrial({ keyspaces, nodes }: Cluster): boolean {
+  return (
+    keyspaces.every(({ dataKind, name }) => name === TRIAL_KEYSPACE && dataKind === "NO_DATA") &&
+    nodes.every(({ nodeId }) => TRIAL_NODE_IDS.includes(nodeId))
   );
 }
 

@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
+import { copyFault } from "../health/subjects.ts";
 import { freshOf, usePolled } from "./api.tsx";
 import { History } from "./history.tsx";
 import { RangeLoad } from "./load.tsx";
@@ -11,6 +12,7 @@ import {
   Command,
   Facts,
   Failure,
+  healthOf,
   isHashed,
   linkTo,
   Missing,
@@ -68,7 +70,7 @@ function Present(props: {
   const { asOfMs, cluster, rangeId, answer } = props;
   const why = freshOf(usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId }));
   const { descriptor, successor } = answer.range;
-  const { keyspace, owner, replicas } = descriptor;
+  const { keyspace, owner } = descriptor;
   const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
     keyspace,
     "span.startKey.hex": descriptor.span?.startKey?.hex || undefined,
@@ -79,7 +81,6 @@ function Present(props: {
   const hashed = isHashed(cluster, keyspace);
   const other = eligibleNode(cluster, descriptor);
   const lease = asOfMs === undefined ? `${seconds(answer.leaseRemainingMs)} left` : "unknown";
-  const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
   return (
     <section>
       <h2>
@@ -95,11 +96,11 @@ function Present(props: {
       <Facts
         of={{
           [hashed ? "Hash tokens" : "Keys"]: <Bounds span={descriptor.span} hashed={hashed} />,
-          Owner: <NodeLink cluster={cluster} nodeId={owner?.nodeId} />,
+          Owner: <MarkedNode cluster={cluster} nodeId={owner?.nodeId} />,
           Epoch: descriptor.epoch,
           Lease: owner === undefined ? "–" : lease,
           Successor: successor?.nodeId ?? "–",
-          Replicas: copies.join(", ") || "–",
+          Replicas: <Copies cluster={cluster} range={descriptor} />,
           Load: <RangeLoad cluster={cluster} keyspace={keyspace} rangeId={rangeId} />,
         }}
       />
@@ -115,6 +116,49 @@ function Present(props: {
         />
       )}
     </section>
+  );
+}
+
+function MarkedNode({ cluster, nodeId }: { cluster: Cluster; nodeId: string | undefined }): VNode {
+  const fault = copyFault(healthOf(cluster, nodeId)?.state);
+  return (
+    <>
+      <NodeLink cluster={cluster} nodeId={nodeId} />
+      {fault !== undefined && (
+        <>
+          {" "}
+          <span class="tag warning">{fault}</span>
+        </>
+      )}
+    </>
+  );
+}
+
+/** A copy that has fallen out of sync leaves the range's list, and so counts as missing. */
+function Copies({ cluster, range }: { cluster: Cluster; range: Descriptor }): VNode {
+  const { replicas } = range;
+  if (replicas.length === 0) return <>–</>;
+  const wantedCount = cluster.keyspaces.find(({ name }) => name === range.keyspace)?.replicas ?? 0;
+  const missingCount = wantedCount - replicas.length;
+  return (
+    <ul class="copies">
+      {replicas.map(({ inSync, nodeId }) => (
+        <li>
+          <MarkedNode cluster={cluster} nodeId={nodeId} />
+          {!inSync && (
+            <>
+              {" "}
+              <span class="tag warning">not in sync</span>
+            </>
+          )}
+        </li>
+      ))}
+      {missingCount > 0 && (
+        <li>
+          <span class="tag warning">{missingCount} more needed</span>
+        </li>
+      )}
+    </ul>
   );
 }
 

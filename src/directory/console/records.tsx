@@ -159,7 +159,7 @@ export interface Group {
 }
 
 export interface Status {
-  readonly header: { readonly serverId: number };
+  readonly header: { readonly clusterId: string; readonly serverId: number };
   readonly clusterName: string;
   readonly productVersion: string;
   readonly uptimeMs: string;

@@ -7,6 +7,11 @@ import { type Paints, paintsToText, textToPaints, withPaints } from "./model/pai
 import type { NodeList, Query } from "./records.tsx";
 
 const PAINTS_ITEM = "cadastre.colours";
+/** The state of a history entry that has been shown. A link makes an entry without one. */
+const SHOWN = "shown";
+/** The cards above an answer load one by one, so it is kept in view for this long. */
+const SETTLE_MS = 3_000;
+const INPUTS = ["wheel", "touchstart", "pointerdown", "keydown"];
 
 /** An empty parameter counts as absent. */
 export function currentQuery(): Query {
@@ -33,8 +38,50 @@ export function linkWith(name: string, value: string): string {
 
 /** Adds no step to the history, so that Back does not undo a search letter by letter. */
 export function setParameter(name: string, value: string): void {
-  history.replaceState(null, "", linkWith(name, value));
+  history.replaceState(history.state, "", linkWith(name, value));
   dispatchEvent(new Event("hashchange"));
+}
+
+/**
+ * A browser keeps its scroll position when only the fragment changes. So this scrolls to the top
+ * after a link, and to the answer if the URL holds a search. Back and Forward are left to the
+ * browser, which restores the position. The frame calls it for all the pages.
+ */
+export function useScrolling(): void {
+  useEffect(() => {
+    history.replaceState(SHOWN, "");
+    let stop = keepAnswerInView();
+    const arrive = (): void => {
+      stop();
+      if (history.state === SHOWN) return;
+      history.replaceState(SHOWN, "");
+      scrollTo(0, 0);
+      stop = keepAnswerInView();
+    };
+    addEventListener("hashchange", arrive);
+    return () => {
+      stop();
+      removeEventListener("hashchange", arrive);
+    };
+  }, []);
+}
+
+/** Any input of the visitor ends it, and so does the function that it returns. */
+function keepAnswerInView(): () => void {
+  const ended = new AbortController();
+  const stop = (): void => ended.abort();
+  let timer: number | undefined;
+  const observer = new MutationObserver(() => {
+    const answer = document.querySelector(".search:has(output:not(:empty))");
+    if (answer === null) return;
+    answer.scrollIntoView({ block: "nearest" });
+    timer ??= window.setTimeout(stop, SETTLE_MS);
+  });
+  observer.observe(document.body, { childList: true, characterData: true, subtree: true });
+  ended.signal.addEventListener("abort", () => observer.disconnect());
+  for (const input of INPUTS)
+    addEventListener(input, stop, { passive: true, signal: ended.signal });
+  return stop;
 }
 
 export function usePaints(list: NodeList | undefined): Paints {

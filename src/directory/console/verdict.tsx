@@ -91,7 +91,7 @@ export function Inactive({ status, details }: { status: Status; details: string 
   );
 }
 
-function OtherConsoles({ status: { header, servers } }: { status: Status }): VNode | null {
+export function OtherConsoles({ status: { header, servers } }: { status: Status }): VNode | null {
   const others = servers.filter(
     (one) => one.serverId !== header.serverId && one.httpAddress !== "",
   );

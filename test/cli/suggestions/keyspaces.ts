@@ -67,7 +67,7 @@ export const KEYSPACE_SCENARIOS: readonly Scenario[] = [
     play: async (desk) => expectOwners(desk, await desk.read(line), 1),
   })),
   {
-    kind: "keyspace create --placement --split-at",
+    kind: "keyspace create --data --placement --split-at",
     claim: "the empty console: its ranges get an owner",
     play: (desk) => expectOwners(desk, readFileSync(MAP_PAGE, "utf8"), 4),
   },

@@ -317,6 +317,8 @@ test("hundreds of nodes are folded, and can be filtered", async () => {
 });
 
 test("the verdict follows the loss of another server", async () => {
+  // Its ranges have lost their owner, which is worse, and would keep the headline.
+  await verbs.must("keyspace delete shop --yes --force");
   await page.getByRole("link", { name: "Moves", exact: true }).click();
   await page.getByText("No range has been moved").waitFor();
   await page.getByRole("link", { name: "Servers", exact: true }).click();
