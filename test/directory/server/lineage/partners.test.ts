@@ -83,6 +83,23 @@ test("a sole copy is found on the node to which it has moved", async () => {
   await site.untilRead("second");
 });
 
+test("a backup from below cluster version 9 waits for the partners too", async () => {
+  let version = 8;
+  const site = await Site.filled("a", { versionOf: () => version });
+  const backup = await site.backup();
+  expect(site.cluster.root.version).toBe(8);
+  await join(site, "b");
+  await site.drain("a");
+  await site.kill();
+  version = 9;
+  await site.restore(backup);
+  site.start("a");
+  await site.pass(10_000);
+  expect(await awaitedIds(site)).toEqual(["b"]);
+  site.start("b");
+  await site.untilRead("first");
+});
+
 test("a rebuild that names only the receiver waits for the sender too", async () => {
   const site = await Site.filled("a");
   await join(site, "b");
