@@ -1,7 +1,7 @@
 // Restores and rebuilds after a keyspace was deleted, purged, or created again.
 import { expect, test } from "vitest";
 import { there } from "../../../kit/there.ts";
-import { KEYS, NOT_FOUND, Site, type SiteOptions, UNSERVED } from "./site.ts";
+import { KEYS, NOT_FOUND, Site, type SiteOptions, UNSERVED, withoutPartners } from "./site.ts";
 
 const LATER = /keyspace kv that was deleted: .* on a, b;/;
 
@@ -157,6 +157,7 @@ test("a node that comes after the rebuild has ended deletes its purged data", as
 
 test("a purge that is reported after its data was granted stops the keyspace", async () => {
   const { site } = await purgedWithoutC();
+  await withoutPartners(site, "c");
   await site.rebuild(["c"]);
   site.start("c");
   await site.until(async () => site.served("c") > 0);
