@@ -7,6 +7,7 @@ const MIB = 1_048_576;
 export const ROLLED: Readonly<Record<string, readonly [unknown, unknown]>> = {
   "http.allowedHosts": [["cadastre.example"], ["*.example"]],
   insecure: [true, false],
+  development: [true, false],
   "log.level": ["debug", "warn"],
   "log.format": ["pretty", "json"],
   // At first, a changed server's heartbeats are further apart than the others' election timeouts.
