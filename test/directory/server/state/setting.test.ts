@@ -8,7 +8,7 @@ import { MemoryStore } from "../../../../src/testing/index.ts";
 import { there } from "../../../kit/there.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 import { World } from "../../../kit/virtual/world.ts";
-import { Site } from "../lineage/site.ts";
+import { Site, withoutPartners } from "../lineage/site.ts";
 import { keepState } from "./keepers.ts";
 
 const STATE = { state: true, data: "local" } as const;
@@ -80,6 +80,7 @@ test.each([
   await site.untilHealthy();
   const id = there(ids.find((one) => site.served(one) === (survivor === "owner" ? 1 : 0)));
   await site.kill();
+  await withoutPartners(site, id);
   await site.rebuild([id]);
   await site.cli(`keyspace create kv --kind hash --placement auto${was ? "" : " --state"}`);
   site.start(id, {}, { ensures: false });
