@@ -68,6 +68,8 @@ x-server: &server
 
 x-node: &node
   <<: *cadastre
+  # A node hands its ranges over before it exits (docs/build/timeouts.md).
+  stop_grace_period: 40s
   depends_on:
     keyspace: { condition: service_completed_successfully }
     store-1: { condition: service_started }

@@ -83,6 +83,12 @@ test("there are three servers with ids, host ports and volumes of their own", ()
   expect(new Set(named)).toEqual(new Set(Object.keys(compose.volumes)));
 });
 
+test("a storage node has the time to stop that the manual asks for", () => {
+  const wanted = /wait at least (\d+) s/.exec(read("docs/build/timeouts.md"))?.[1];
+  const nodes = containers.filter(({ command }) => String(command).startsWith("demo node"));
+  expect(nodes.map((one) => one["stop_grace_period"])).toEqual(Array(3).fill(`${wanted}s`));
+});
+
 test("host ports are open to this machine only", () => {
   for (const port of containers.flatMap(({ ports }) => ports)) {
     expect(port).toMatch(/^127\.0\.0\.1:\d+:\d+$/);

@@ -1,6 +1,6 @@
 // docker-compose.yml as Compose renders it, with every service run as a local process, Prometheus
-// included. What needs a container engine is not checked: the image, users and mounts.
-import { readFileSync } from "node:fs";
+// included. Cadastre's services run in a minimal root.
+import { chownSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { dashboardQueries } from "../../deploy/monitoring.ts";
@@ -25,10 +25,12 @@ interface Service {
 type Services = Readonly<Record<string, Service>>;
 
 function machineOf(services: Services, host: string): Machine {
-  const { volumes, environment = {} } = there(services[host]);
+  const { volumes, environment: env = {}, image } = there(services[host]);
   const mounts = volumes.map(({ source, target }) => [target, path.basename(source)] as const);
-  const all = { ...Object.fromEntries(mounts), "/tmp/prometheus": "tsdb" };
-  return { host: host === "prometheus" ? "monitor" : host, mounts: all, env: environment };
+  const own = Object.fromEntries(mounts);
+  if (image !== undefined)
+    return { host: "monitor", mounts: { ...own, "/tmp/prometheus": "tsdb" }, env };
+  return { host, image: "cadastre", mounts: { ...own, "/tmp": `tmp-${host}` }, env };
 }
 
 function commandOf(service: Service): string[] {
@@ -64,6 +66,11 @@ test("the services serve keys, and Prometheus has data for every panel", async (
       .filter((name) => /-\d$/.test(name))
       .concat("monitor"),
   );
+  // A named volume has the owner of the image's folder.
+  for (const { volumes } of Object.values(services)) {
+    for (const { source } of volumes)
+      chownSync(stage.volume(path.basename(source)), 65_532, 65_532);
+  }
   const prometheus = machineOf(services, "prometheus");
   for (const file of ["prometheus.yml", "alerts.yml"]) {
     const text = readFileSync(path.join(ROOT, "deploy/prometheus", file), "utf8");

@@ -20,6 +20,9 @@ export class ControlPlane {
   readonly #dir = temporaryFolder("kubernetes", this.#cleanups);
   readonly kubeconfig = path.join(this.#dir, "kubeconfig");
   readonly env = { KUBECONFIG: this.kubeconfig, KUBECACHEDIR: path.join(this.#dir, "cache") };
+  /** Of the API server. */
+  url = "";
+  ca = "";
 
   static async start(): Promise<ControlPlane> {
     const missing = PROGRAMS.filter((one) => spawnSync("sh", ["-c", `command -v ${one}`]).status);
@@ -55,7 +58,8 @@ export class ControlPlane {
     const { ca, cert, key } = await pki.issue("reader/kube-apiserver");
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
     const signingKey = pki.write(String(privateKey.export({ type: "pkcs8", format: "pem" })));
-    const cluster = { server: `https://127.0.0.1:${port}`, "certificate-authority": ca };
+    [this.url, this.ca] = [`https://127.0.0.1:${port}`, ca];
+    const cluster = { server: this.url, "certificate-authority": ca };
     const config = {
       clusters: [{ name: "test", cluster }],
       users: [{ name: "test", user: { token } }],

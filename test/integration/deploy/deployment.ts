@@ -1,5 +1,5 @@
 // Runs the set-up commands and the pods of deploy/kubernetes/deployment.yaml on a Stage.
-import { readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
 import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
@@ -69,34 +69,30 @@ export class Pod {
 
   /** `host` is one of the stage's. The stage's volume "tls" holds the Secret. */
   constructor(stage: Stage, spec: PodSpec, { host, name }: Record<"host" | "name", string>) {
-    const mounts = spec.containers[0].volumeMounts
-      // The stage's own folders lie in /tmp.
-      .filter(({ mountPath }) => mountPath !== "/tmp")
-      .map((one) => [one.mountPath, one.name === "tls" ? "tls" : `${one.name}-${name}`] as const);
+    const mounts = spec.containers[0].volumeMounts.map(
+      (one) => [one.mountPath, one.name === "tls" ? "tls" : `${one.name}-${name}`] as const,
+    );
     [this.name, this.#stage, this.#spec] = [name, stage, spec];
-    this.#machine = { host, mounts: Object.fromEntries(mounts) };
+    this.#machine = { host, image: "debian", mounts: Object.fromEntries(mounts) };
   }
 
   /** Replaces the token's file at once, as the kubelet does. */
   giveToken(token: string): void {
     const file = path.join(this.#stage.volume(`token-${this.name}`), tokenSource(this.#spec).path);
-    writeFileSync(`${file}.new`, token);
+    writeFileSync(`${file}.new`, token, { mode: 0o644 });
     renameSync(`${file}.new`, file);
   }
 
   /** Resolves when all its probes pass. */
   async start(): Promise<void> {
     const [[container], [{ command: copy }]] = [this.#spec.containers, this.#spec.initContainers];
-    const image: Record<string, string> = { "/app": ROOT, "/usr/local/bin/node": process.execPath };
-    const target = this.#stage.translate(this.#machine, there(copy.at(-1)));
-    for (const from of copy.slice(2, -1)) {
-      symlinkSync(there(image[from]), path.join(target, path.basename(from)));
-    }
+    // A pod's init container runs again after its machine has restarted.
+    for (const _ of "12") await this.#stage.must({ ...this.#machine, image: "cadastre" }, copy);
     const words = [...container.command, ...container.args.slice(0, container.args.indexOf("--"))];
     const expanded = words.map((word) =>
       word.replace("$(POD_NAME)", this.name).replace("$(POD_IP)", this.#machine.host),
     );
-    this.#ended = this.#stage.run(this.#machine, [...expanded, "--", "node", "-e", APP]);
+    this.#ended = this.#stage.run(this.#machine, [...expanded, "--", there(words[0]), "-e", APP]);
     for (const probe of ["startupProbe", "livenessProbe", "readinessProbe"] as const) {
       const { path: route, port } = container[probe].httpGet;
       await eventually(async () => expect((await this.#get(port, route)).status).toBe(200));

@@ -50,7 +50,11 @@ function startPod(stage: Stage, manifests: readonly Manifest[], pod: number) {
   const mounts = container.volumeMounts.map(
     ({ name, mountPath }) => [mountPath, name === "tls" ? "certs" : `${name}-${pod}`] as const,
   );
-  const machine = { host: hostOf(pod), mounts: Object.fromEntries(mounts) };
+  const machine: Machine = {
+    host: hostOf(pod),
+    image: "cadastre",
+    mounts: Object.fromEntries(mounts),
+  };
   for (const [file, text] of Object.entries(find(manifests, "ConfigMap").data)) {
     stage.write(machine, `/etc/cadastre/config/${file}`, text);
   }

@@ -1,6 +1,6 @@
 // The Helm chart and deploy/kubernetes against a real kube-apiserver. It admits their pods at the
 // restricted level and issues the tokens, and the pods then run as local processes.
-import { writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { decodeJwt } from "jose";
 import { expect, test } from "vitest";
@@ -104,11 +104,21 @@ test(
     const [server] = there((await podsOf(plane, "app.kubernetes.io/name=cadastre", 1))[0]).spec
       .containers;
     const mounts = server.volumeMounts.map((one) => [one.mountPath, `server-${one.name}`] as const);
-    const machine = { host: SERVER, mounts: Object.fromEntries(mounts) };
+    const machine = {
+      host: SERVER,
+      image: "cadastre",
+      mounts: Object.fromEntries(mounts),
+    } as const;
     await mount(plane, "secret cadastre-tls", stage.volume("server-tls"));
     await mount(plane, "configmap cadastre-auth", stage.volume("server-auth"));
     await mount(plane, "configmap cadastre", stage.volume("server-config"), (text) =>
-      stage.translate(machine, text),
+      stage.translate(machine, text).replace("https://kubernetes.default.svc", plane.url),
+    );
+    // This control plane publishes no kube-root-ca.crt.
+    copyFileSync(plane.ca, `${stage.volume("server-auth")}/ca.crt`);
+    writeFileSync(
+      `${stage.volume("server-auth")}/token`,
+      await plane.kubectl("create token default"),
     );
     void stage.run(machine, [
       "cadastre",

@@ -22,7 +22,7 @@ type Deployment = { spec: { template: { spec: PodSpec } } };
 
 const DEPLOYMENT = there(parseAllDocuments(manifestText("deployment.yaml")).at(-1));
 const { spec } = (DEPLOYMENT.toJS() as Deployment).spec.template;
-const VALUES = parse(manifestText("cluster-values.yaml")) as { config: object };
+const VALUES = parse(manifestText("cluster-values.yaml")) as { config: { auth: object } };
 
 test("pods with one certificate forward to each other, and one leaves", async () => {
   const [stage, issuer] = [new Stage([CLUSTER, "ip-a", "ip-b"]), await Pki.create()];
@@ -39,9 +39,14 @@ test("pods with one certificate forward to each other, and one leaves", async ()
     server: { id: 1, dataDir: "data" },
     cluster: { name: "c", servers: [{ id: 1, grpc, peer, http }] },
     tls: { ca: "certs/ca.pem", cert: "certs/server-1.pem", key: "certs/server-1-key.pem" },
-    ...VALUES.config,
+    // kube-apiserver.test.ts has the manifest's URL.
+    auth: {
+      ...VALUES.config.auth,
+      keySet: issuer.keySet,
+      keySetCa: undefined,
+      keySetToken: undefined,
+    },
   };
-  copyFileSync(issuer.keySet, `${stage.volume("auth")}/jwks.json`);
   stage.write(server, "/etc/cadastre/auth/revoked", "");
   stage.write(server, `${stage.volume("")}/config.yaml`, JSON.stringify(config));
   void stage.run(server, ["cadastre", "serve", "--config", "config.yaml"]);

@@ -1,5 +1,5 @@
-// Runs the set-up commands, arguments and probes of sidecar.yaml and state.yaml as local
-// processes, against a cluster with TLS. Every port becomes a free one on loopback.
+// Runs the set-up commands, arguments and probes of sidecar.yaml and state.yaml in a
+// minimal root, against a cluster with TLS. Every port becomes a free one on loopback.
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
@@ -9,14 +9,16 @@ import { eventually, Service } from "../../cli/sidecar/support.ts";
 import { StateService } from "../sidecar-state/service.ts";
 import { there } from "../../kit/there.ts";
 import { BINARY, ROOT } from "../../kit/processes/builds.ts";
-import { start } from "../../kit/processes/child.ts";
+import { start, startProgram } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { freeAddress, freeClusterPort } from "../../kit/processes/ports.ts";
+import { Images } from "./images.ts";
 
 type Probe = { httpGet: Record<"scheme" | "port" | "path", string> };
 interface Container extends Record<"readinessProbe" | "livenessProbe", Probe> {
   args: string[];
+  volumeMounts: { name: string; mountPath: string }[];
   ports: { name: string; containerPort: number }[];
 }
 type StatefulSet = { spec: { template: { spec: { containers: [Container] } } } };
@@ -40,7 +42,12 @@ async function prepare(file: string) {
   const [create, issue] = there(manifest.match(/(?<=^# +cadastre ).*/gm) ?? undefined);
   await must(`${create} ${ADMIN}`);
   for (const n of "01") await must(there(issue).replace("$n", n).replace(/\S+$/, "127.0.0.1"));
-  return { cwd, basePort, container: spec.template.spec.containers[0] };
+  return {
+    cwd,
+    basePort,
+    images: new Images(freshFolder()),
+    container: spec.template.spec.containers[0],
+  };
 }
 
 test("the pods with state copy their data over TLS, and a new pod finds it in its volume", async () => {
@@ -80,7 +87,7 @@ test("the manifest's pods route over TLS, and a new pod takes over its node id",
 
 async function startPod(
   name: string,
-  { basePort: clusterPort, container, cwd }: Awaited<ReturnType<typeof prepare>>,
+  { basePort: clusterPort, container, cwd, images }: Awaited<ReturnType<typeof prepare>>,
   volume = freshFolder(),
 ) {
   const service = container.args.includes("--state") ? StateService : Service;
@@ -96,11 +103,13 @@ async function startPod(
     arg
       .replace(/=.*:(\d+)$/, (_, port: string) => `=${there(addresses.get(port))}`)
       .replace("$(POD_NAME)", name)
-      .replace("/etc/cadastre/tls", "certs")
-      .replace("/var/lib/cadastre", () => volume)
       .replace(/(?<=--transfer-port=)\d+/, (port) => there(addresses.get(port)).replace(/.*:/, "")),
   );
-  const running = start(BINARY, args, { cwd });
+  const mounts = container.volumeMounts.map(
+    ({ mountPath, name: kind }) => [mountPath, kind === "tls" ? `${cwd}/certs` : volume] as const,
+  );
+  const words = images.command("cadastre", Object.fromEntries(mounts), ["cadastre", ...args]);
+  const running = startProgram(there(words[0]), words.slice(1), { cwd });
   await running.says('"event":"listening"');
   const tls = { ca: path.join(cwd, "certs/ca.pem") };
   for (const { httpGet } of [container.livenessProbe, container.readinessProbe]) {

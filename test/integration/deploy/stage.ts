@@ -1,5 +1,5 @@
 // Runs the command lines of a deployment as processes of this machine. Each host name becomes a
-// loopback address of its own and each mount point a temporary folder; nothing else is changed.
+// loopback address of its own and each volume a temporary folder; nothing else is changed.
 // Linux only: other systems have a single loopback address.
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -9,12 +9,15 @@ import { onTestFailed, onTestFinished } from "vitest";
 import { BINARY, ROOT } from "../../kit/processes/builds.ts";
 import { type Running, startProgram } from "../../kit/processes/child.ts";
 import { Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { type Image, Images } from "./images.ts";
 
 export interface Machine {
   readonly host: string;
   /** The name of the volume at each mount point. */
   readonly mounts: Readonly<Record<string, string>>;
   readonly env?: Readonly<Record<string, string>>;
+  /** Without one, it has this machine's files, and its mount points are rewritten. */
+  readonly image?: Image | undefined;
 }
 
 export interface Finished {
@@ -39,6 +42,7 @@ export class Stage {
   readonly #cleanups = new Cleanups();
   readonly #dir = temporaryFolder("stage", this.#cleanups);
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
+  readonly #images = new Images(this.volume("images"));
   readonly #hosts: readonly string[];
   readonly #aliases: Readonly<Record<string, string>>;
   readonly #started: (Running & { readonly host: string })[] = [];
@@ -67,16 +71,18 @@ export class Stage {
 
   /** Writes a file as the machine would see it. */
   write(machine: Machine, file: string, text: string): void {
-    writeFileSync(this.translate(machine, file), this.translate(machine, text));
+    const outside = this.translate({ ...machine, image: undefined }, file);
+    writeFileSync(outside, this.translate(machine, text));
   }
 
-  translate({ host, mounts }: Machine, text: string): string {
+  translate({ host, image, mounts }: Machine, text: string): string {
     const own = `${this.addressOf(host)}:`;
     let result = text.replaceAll(/(?:0\.0\.0\.0|127\.0\.0\.1):/g, own);
     for (const name of [...this.#hosts, ...Object.keys(this.#aliases)]) {
       const pattern = new RegExp(`(?<![\\w./-])${name.replaceAll(".", "\\.")}(?![\\w./-])`, "g");
       result = result.replaceAll(pattern, this.addressOf(name));
     }
+    if (image !== undefined) return result;
     for (const [point, name] of Object.entries(mounts)) {
       result = result.replaceAll(point, `\0${name}\0`);
     }
@@ -85,7 +91,14 @@ export class Stage {
 
   /** Starts a command, and resolves when it has ended. */
   async run(machine: Machine, words: readonly string[]): Promise<Finished> {
-    const [program = "", ...args] = words.map((word) => this.translate(machine, word));
+    const { image, mounts } = machine;
+    const own = words.map((word) => this.translate(machine, word));
+    const folders = Object.entries(mounts).map(
+      ([point, name]) => [point, this.volume(name)] as const,
+    );
+    const [program = "", ...args] = image
+      ? this.#images.command(image, Object.fromEntries(folders), own)
+      : own;
     const env = Object.entries(machine.env ?? {}).map(
       ([name, value]) => [name, this.translate(machine, value)] as const,
     );

@@ -94,8 +94,9 @@ async function startServers(stage: Stage): Promise<void> {
       OPERATOR,
       `cadastre certs issue server-${id} --dir certs --role peer --host ${host}`,
     );
-    stage.write({ host, mounts }, "/etc/cadastre/config.yaml", own);
-    void stage.run({ host, mounts }, command.split(" "));
+    const machine = { host, mounts, image: "cadastre" } as const;
+    stage.write(machine, "/etc/cadastre/config.yaml", own);
+    void stage.run(machine, command.split(" "));
   }
 }
 
@@ -106,7 +107,7 @@ async function startSidecar(stage: Stage, host: string) {
     [`/var/lib/${sidecarSetting("StateDirectory")}`]: `lib-${host}`,
     [sidecarSetting("WorkingDirectory")]: `opt-${host}`,
   };
-  const [machine, name] = [{ host, mounts }, stage.addressOf(host)];
+  const [machine, name] = [{ host, mounts, image: "cadastre" } as const, stage.addressOf(host)];
   await stage.must(OPERATOR, sidecarStep("cadastre certs").replaceAll("NAME", name));
   const words = sidecarSetting("ExecStart").replaceAll("%H", name).split(" ");
   stage.write(machine, there(words.at(-1)), APP);

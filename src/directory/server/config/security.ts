@@ -13,7 +13,10 @@ export interface TlsSection {
 }
 
 export interface AuthSection {
+  /** A file, or an HTTPS URL. */
   readonly keySet?: string | undefined;
+  readonly keySetCa?: string | undefined;
+  readonly keySetToken?: string | undefined;
   readonly issuer?: string | undefined;
   readonly audience?: string | undefined;
   readonly revoked?: string | undefined;
@@ -40,11 +43,30 @@ export const tlsSchema: z.ZodType<TlsSection> = z.strictObject({
 
 export const authSchema: z.ZodType<AuthSection> = z.strictObject({
   keySet: text,
+  keySetCa: text,
+  keySetToken: text,
   issuer: text,
   audience: text,
   revoked: text,
   subjects: subjectsSchema.optional(),
 });
+
+export function isKeySetUrl(keySet: string): boolean {
+  return /^https?:\/\//i.test(keySet);
+}
+
+function keySetProblemOf({ keySet = "", keySetCa, keySetToken }: AuthSection): string | undefined {
+  if (!isKeySetUrl(keySet)) {
+    const isUnused = (keySetCa ?? keySetToken) !== undefined;
+    return isUnused
+      ? "must be a URL; auth.keySetCa and auth.keySetToken apply to no file"
+      : undefined;
+  }
+  const url = URL.parse(keySet);
+  if (url?.protocol !== "https:") return "must be a file or a valid URL that begins with https://";
+  const hasLogin = url.username !== "" || url.password !== "";
+  return hasLogin ? "must not hold a user or a password; give auth.keySetToken" : undefined;
+}
 
 /** Undefined: security is off. A partial section is an error, never a reason to run without TLS. */
 export function securityOf(
@@ -55,6 +77,8 @@ export function securityOf(
   if ((auth.subjects?.length ?? 0) > 0 && auth.keySet === undefined) {
     return failed(["auth.keySet: must be given too; auth.subjects applies only to tokens"]);
   }
+  const keySetProblem = keySetProblemOf(auth);
+  if (keySetProblem !== undefined) return failed([`auth.keySet: ${keySetProblem}`]);
   if (ca !== undefined && cert !== undefined && key !== undefined) {
     return ok({
       tls: { ...tls, ca, cert, key },

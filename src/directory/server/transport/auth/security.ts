@@ -23,8 +23,9 @@ import { readText, TlsError } from "../../../../common/tls/read-text.ts";
 import { Revocations } from "../../../../common/tls/revocations.ts";
 import { ownPath, TlsFiles, type TlsMaterial } from "../../../../common/tls/tls-files.ts";
 import { Trust } from "../../../../common/tls/trust.ts";
-import type { SecuritySettings } from "../../config/security.ts";
+import { isKeySetUrl, type SecuritySettings } from "../../config/security.ts";
 import { systemClock } from "../system.ts";
+import { RemoteKeySet } from "./remote-key-set.ts";
 import { TokenVerifier } from "./tokens.ts";
 import { acceptsPlain, dialsPlain, modeOf } from "../../../../common/tls/mode.ts";
 import type { TlsStatus } from "../../../../common/wire/rpcs/cluster/status.ts";
@@ -73,7 +74,7 @@ export class Security {
   readonly #texts = new Map<string, string>();
   readonly #onRefresh = new Set<() => void>();
   readonly #denials: Record<string, number> = { noCredential: 0, expired: 0, role: 0 };
-  #tokens: TokenVerifier | undefined;
+  #tokens: TokenVerifier | RemoteKeySet | undefined;
   #problems: readonly string[] = [];
   #logged: TlsFiles["current"] | undefined;
   /** Of the certificate that was logged last. */
@@ -255,12 +256,16 @@ export class Security {
 
   async #reloadKeySet(): Promise<void> {
     const { auth } = this.#settings;
-    if (auth.keySet === undefined) return;
+    const { keySet } = auth;
+    if (keySet === undefined) return;
     // The JWT library is loaded only where tokens are accepted.
     const jose = await import("jose");
-    return this.#ifChanged(auth.keySet, (text, path) => {
-      this.#tokens = new TokenVerifier(text, path, auth, jose);
-    });
+    const verifierOf = (text: string): TokenVerifier => new TokenVerifier(text, keySet, auth, jose);
+    if (!isKeySetUrl(keySet))
+      return this.#ifChanged(keySet, (text) => void (this.#tokens = verifierOf(text)));
+    // An issuer that is away does not keep a server from starting.
+    this.#tokens ??= new RemoteKeySet(keySet, auth, verifierOf);
+    if (this.#tokens instanceof RemoteKeySet) this.#tokens.refresh();
   }
 
   #reloadRevocations(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Bearer tokens: JWTs signed with a key of the key-set file. Verified tokens are cached, because a
+ * Bearer tokens: JWTs signed with a key of the key set. Verified tokens are cached, because a
  * signature check costs more than most calls.
  */
 
@@ -15,6 +15,8 @@ const CACHED_MAX = 16_384;
 /** Signatures are checked in the thread pool that the disk needs too, and anybody can send one. */
 export const VERIFYING_MAX = 64;
 const BUSY: Unproved = { cause: "busy", message: "too many tokens are being verified; try again" };
+const NO_MATCHING_KEY = untrusted("ERR_JWKS_NO_MATCHING_KEY");
+const WRONG_SIGNATURE = untrusted("ERR_JWS_SIGNATURE_VERIFICATION_FAILED");
 /** For `nbf`, when the issuer's clock is ahead. Expiry has no tolerance. */
 const CLOCK_SKEW_SECONDS = 60;
 /** Public-key algorithms only, so that a server's files are not enough to forge a token. */
@@ -42,7 +44,7 @@ export interface TokenRules {
 /** The caller loads the package, so that a server without tokens starts without it. */
 type Jose = typeof jose;
 
-/** The verifier for one version of the key-set file. */
+/** The verifier for one version of the key set. */
 export class TokenVerifier {
   readonly #jose: Jose;
   readonly #keys: ReturnType<Jose["createLocalJWKSet"]>;
@@ -148,7 +150,14 @@ function unprovedOf(error: unknown, { errors }: Jose): Unproved {
     }
     return untrusted(`its claim ${error.claim} is missing or wrong`);
   }
+  if (error instanceof errors.JWKSNoMatchingKey) return NO_MATCHING_KEY;
+  if (error instanceof errors.JWSSignatureVerificationFailed) return WRONG_SIGNATURE;
   return untrusted(error instanceof errors.JOSEError ? error.code : "its key cannot be used");
+}
+
+/** Whether a newer key set might verify the token. */
+export function isKeyUnknown(presented: Presented): boolean {
+  return presented === NO_MATCHING_KEY || presented === WRONG_SIGNATURE;
 }
 
 function untrusted(why: string): Unproved {
