@@ -1,4 +1,4 @@
-// The series of /metrics. Those of the process and its event loop are prom-client's; those of
+// The series of /metrics. Those of the process and its event loop are a library's; those of
 // Cadastre are a table from the snapshot of the port to samples, written in the text format
 // 0.0.4. Base units, `_total` for counters; a series that exists keeps its name.
 import type {

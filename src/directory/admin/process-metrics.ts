@@ -1,10 +1,10 @@
 /**
- * The standard `process_*` and `nodejs_*` series. prom-client samples the event loop every 10 ms,
+ * The standard `process_*` and `nodejs_*` series. The library samples the event loop every 10 ms,
  * which would be most of an idle server's wake-ups, so we take those samples ourselves.
  */
 
 import { type Histogram, monitorEventLoopDelay } from "node:perf_hooks";
-import { collectDefaultMetrics, Gauge, type Registry } from "prom-client";
+import { collectDefaultMetrics, Gauge, type Registry } from "@prometheus-io/client";
 import { TIMER_MS_MAX } from "../../common/base/time/long-timer.ts";
 
 const SAMPLE_EVERY_MS = 100;

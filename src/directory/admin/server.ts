@@ -11,7 +11,7 @@ import {
 import { TLSSocket } from "node:tls";
 import { isIPv4, isIPv6, type Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { assert, InvariantError } from "../../common/base/assert.ts";
 import { reasonRow, type Reason } from "../../common/wire/errors.ts";
 import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";

@@ -1,5 +1,5 @@
 import { createHistogram } from "node:perf_hooks";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { expect, onTestFinished, test } from "vitest";
 import { addProcessMetrics, lagSeconds } from "../../../src/directory/admin/process-metrics.ts";
 
