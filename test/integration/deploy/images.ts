@@ -15,7 +15,10 @@ const ENTER = `
   root=$1; shift
   mount --bind "$root" "$root"
   for system in proc sys dev; do mount --rbind "/$system" "$root/$system"; done
-  while [ "$1" != -- ]; do mkdir -p "$root$2"; mount --bind "$1" "$root$2"; shift 2; done; shift
+  while [ "$1" != -- ]; do
+    point=$root$(chroot "$root" realpath -m "$2")
+    mkdir -p "$point"; mount --bind "$1" "$point"; shift 2
+  done; shift
   mount -o remount,bind,ro "$root"
   exec chroot --userspec=${USER}:${USER} "$root" "$@"`;
 
