@@ -8,7 +8,7 @@ import { asCoordinationError } from "../../../library/client/errors.ts";
 import type { Clock, Timers } from "../../../library/client/ports.ts";
 import { sleep } from "../../../library/client/wait.ts";
 
-/** After this time the sidecar is ready anyway, so that a copy that cannot be made stops nothing. */
+/** After this time the sidecar is ready anyway, in case a copy cannot be made. */
 export const CATCH_UP_MS = 300_000;
 const LOOK_EVERY_MS = 250;
 

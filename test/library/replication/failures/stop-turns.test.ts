@@ -1,9 +1,9 @@
-// Law 47: a stopping node stays while a range needs its copy, and a started one knows what it lacks.
+// Law 47: a stopping node stays while a range needs it, and a started one knows what it lacks.
 import { expect, test } from "vitest";
-import { CATCH_UP_MS, CatchUp } from "../../../src/cli/sidecar/state/catch-up.ts";
-import type { KeyspaceOptions } from "../../../src/index.ts";
-import { VirtualClock } from "../../../src/testing/index.ts";
-import { MoverWorld, SILENCE } from "./world.ts";
+import { CATCH_UP_MS, CatchUp } from "../../../../src/cli/sidecar/state/catch-up.ts";
+import type { KeyspaceOptions } from "../../../../src/index.ts";
+import { VirtualClock } from "../../../../src/testing/index.ts";
+import { MoverWorld, SILENCE } from "../world.ts";
 
 const COPY_MS = 1_500;
 const PLENTY = { timeoutMs: 120_000 };
