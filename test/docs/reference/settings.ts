@@ -21,6 +21,8 @@ const DERIVED: Readonly<Record<string, string>> = {
   "tls.key": "no TLS",
   "tls.mode": "`require`",
   "auth.keySet": "no tokens",
+  "auth.keySetCa": "the public ones",
+  "auth.keySetToken": "none",
   "auth.issuer": "any",
   "auth.audience": "`cadastre`",
   "auth.revoked": "none",

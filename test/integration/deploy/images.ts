@@ -40,7 +40,8 @@ export class Images {
   command(image: Image, mounts: Record<string, string>, words: readonly string[]): string[] {
     const pairs = Object.entries(mounts).toSorted(([a], [b]) => a.length - b.length);
     // As fsGroup does, this gives the user's group what root has put into a volume.
-    const share = `find "$@" -user 0 -exec chgrp ${USER} {} + -exec chmod g+rX {} +; chmod g+w "$@"`;
+    const share = `find "$@" -user 0 -exec chgrp ${USER} {} + -exec chmod g+rX {} +
+      chmod g+w "$@"`;
     if (pairs.length > 0) sh(share, this.#dir, ...Object.values(mounts));
     const bound = pairs.flatMap(([point, folder]) => [folder, point]);
     const enter = ["unshare", "--mount", "sh", "-ec", ENTER, "sh", this.#root(image), ...bound];

@@ -39,7 +39,7 @@ export const WITH_OWN_STEPS: Readonly<Record<string, string>> = {
   "settings.test.ts": `server.dataDir listen.grpc listen.peer listen.http shards shardReplicas
     splitAboveRanges`,
   "credentials.test.ts": `credentials tls.ca tls.cert tls.key auth.keySet auth.issuer auth.audience
-    auth.revoked auth.subjects`,
+    auth.revoked auth.subjects auth.keySetCa auth.keySetToken`,
   "tls.test.ts": "tls.mode",
   "upgrade.test.ts": "maxClusterVersion",
   "mistakes.test.ts": "server.id cluster.name",
