@@ -1,7 +1,11 @@
 // The drill for the settings of credentials, in the order of docs/reference/configuration.md.
+import { once } from "node:events";
 import { readFileSync, renameSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { Pki } from "../../common/tls/pki.ts";
 import { Drill, LONG } from "./drill.ts";
 import { manualYaml } from "./manual.ts";
 import { DESK } from "./site.ts";
@@ -47,6 +51,19 @@ test("tokens are turned on, their issuer and audience change, and files move", L
   await drill.change("require the new issuer and audience", () =>
     servers.set({ "auth.issuer": "new", "auth.audience": "next" }),
   );
+  await drill.change("fetch the keys from their issuer", async () => {
+    const pki = await Pki.create();
+    const { cert, key } = await pki.issue("reader/issuer");
+    const files = { cert: readFileSync(cert), key: readFileSync(key) };
+    const issuer = createServer(files, (_, response) => response.end(keySet));
+    onTestFinished(() => void issuer.close(() => pki.remove()));
+    await once(issuer.listen(0, "localhost"), "listening");
+    await servers.set({
+      "auth.keySet": `https://localhost:${(issuer.address() as AddressInfo).port}/jwks`,
+      "auth.keySetCa": pki.ca,
+      "auth.keySetToken": pki.write(await pki.token()),
+    });
+  });
   await drill.change("join the three files into one", () =>
     servers.restartEach(({ id, machine, settings }) => {
       const parts = [`server-${id}`, `server-${id}-key`, "ca"].map((name) =>

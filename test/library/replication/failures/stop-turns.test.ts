@@ -52,7 +52,7 @@ test.each([
   ["the owner of a manual range and a replica", "ba", 0, { placement: "manual" }],
 ] as const)("stopping %s costs no write", async (_, ids, gapMs, keyspace) => {
   const world = await start("abc", "de", keyspace);
-  const stops = () => Promise.all([...ids].map((id, at) => stop(world, id, at * gapMs)));
+  const stops = () => Promise.all(ids.split("").map((id, at) => stop(world, id, at * gapMs)));
   expect(await slowestWriteMs(world, stops)).toBeLessThan(COPY_MS / 2);
 });
 
@@ -95,7 +95,7 @@ test.each([
   ["the keyspace has no spare copy", "ab", "c", "b", { replicas: 2, minInSync: 2 }],
 ] as const)("nobody stays if %s", async (_, members, spares, ids, keyspace) => {
   const world = await start(members, spares, keyspace);
-  const times = await Promise.all([...ids].map((id, at) => stop(world, id, 20 * at)));
+  const times = await Promise.all(ids.split("").map((id, at) => stop(world, id, 20 * at)));
   expect(Math.max(...times)).toBeLessThan(700);
   expect(copyCount(world)).toBe(0);
 });
