@@ -180,7 +180,7 @@ export class ServiceNode implements Backend {
       mayTake: ({ fenceToken }) => guard.judge(fenceToken) === "send",
     });
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
-    this.#awaitCopies().catch(this.#fail);
+    this.#awaitCopies(node).catch(this.#fail);
     this.#report();
     if (this.#crash !== undefined && this.#isCrashEnded) this.#onCrashEnded();
     // Not before the join: a sidecar started twice by mistake must not reset the service.
@@ -226,10 +226,12 @@ export class ServiceNode implements Backend {
     await this.#state.close();
   }
 
-  async #awaitCopies(): Promise<void> {
-    const { client, id: nodeId, logger, signal } = this.#options;
+  async #awaitCopies(node: StorageNode): Promise<void> {
+    if (this.#catchUp === undefined) return;
+    const { client, id: nodeId, logger, routing, signal } = this.#options;
+    const own = { nodeId, keyspace: routing.keyspace, mover: StorageNode.state(node).mover };
     const world = { client, clock: systemClock, timers: systemTimers, signal };
-    const problem = await this.#catchUp?.run({ ...world, nodeId });
+    const problem = await this.#catchUp.run({ ...world, ...own });
     const remedy = "run `cadastre node can-stop` before you stop another sidecar";
     if (problem !== undefined) logger.warn("readyWithoutCopies", { problem, remedy });
   }

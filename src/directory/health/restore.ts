@@ -30,7 +30,7 @@ export function restoreFindings(
       subject: "reports",
       cause: `ranges with local data wait for the epochs of ${awaitedNodeIds.join(", ")}`,
       remedy:
-        "start these nodes; give up one that is gone for good with " +
+        "start these nodes and all others that you have; then give up one that is gone with " +
         "`cadastre node remove ID --accept-data-loss --yes`, or all of them with " +
         "`cadastre backup resume --accept-data-loss`",
     });

@@ -184,6 +184,7 @@ export class CheckIns {
     importing: readonly string[],
   ): Promise<CheckInAnswer> {
     const { client, clock, lineage, stopped: signal } = this.#with;
+    lineage?.retryNote();
     const check = lineage?.history.beginPartnerCheck(clock.nowMs());
     const names = [...(lineage?.history.importingKeyspaces ?? []), ...importing];
     const importingKeyspaces = names.length === 0 ? undefined : names.slice(-IMPORTS_MAX);

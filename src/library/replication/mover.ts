@@ -21,7 +21,7 @@ import { type CheckInParts, CheckIns } from "./check-in.ts";
 import { CopyPace } from "./copy-pace.ts";
 import { DamageWatch } from "./damage-watch.ts";
 import { Handlers } from "./handlers.ts";
-import { overlap } from "./holdings/holding.ts";
+import { isWhole, overlap } from "./holdings/holding.ts";
 import type { Frame } from "./messages.ts";
 import { Links } from "./owner/links.ts";
 import { isOf, ReplicationParticipant } from "./owner/participant.ts";
@@ -34,7 +34,7 @@ import {
 } from "./owner/replicated-range.ts";
 import { prepareSplit } from "./owner/splits.ts";
 import type { MoverContext } from "./ports.ts";
-import type { KeyRange } from "./range-mover.ts";
+import { type KeyRange, namespaceOf } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
 import { roomOf } from "./replica/room.ts";
@@ -303,6 +303,12 @@ export class Mover implements RangeCopies {
     const { clusterId } = this.#context.client;
     const fenceToken = { keyspace, span, epoch: descriptor.epoch, epochFloor, clusterId };
     return isValid() ? { descriptor, fenceToken, isValid } : undefined;
+  }
+
+  /** Whether the store has a complete copy of the range, however old. */
+  hasCopyOf({ descriptor: { keyspace, span }, epochFloor }: RangeRecord): boolean {
+    const namespace = namespaceOf({ keyspace, epochFloor });
+    return isWhole(span, this.#parts.holdings.overlapping({ namespace, span }));
   }
 
   /** Whether another node has an in-sync copy of the owned key, and so shares such reads. */

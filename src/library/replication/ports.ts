@@ -63,7 +63,7 @@ export interface MoverContext {
   readonly holdings: Holdings;
   readonly epochs: EpochMemory;
   readonly lineage?:
-    | Pick<NodeLineage, "beforeLocalData" | "history" | "mayNeedRecord" | "onCopying">
+    | Pick<NodeLineage, "beforeLocalData" | "history" | "retryNote" | "mayNeedRecord" | "onCopying">
     | undefined;
   /** undefined: the store replicates by itself. */
   readonly tail: Tail | undefined;

@@ -64,6 +64,7 @@ export class NodeLineage {
   #record: LineageRecord;
   /** The write that has made `#record` durable, or will. */
   #written: Promise<void> = Promise.resolve();
+  #hasFailedNote = false;
   #storeLineage: string | undefined;
   /** undefined: the cluster has none yet. */
   #clusterLineage: string | undefined;
@@ -395,10 +396,19 @@ export class NodeLineage {
     return mark > (epochFloor ?? 0) && generationOfEpoch(mark) >= generationOfEpoch(epoch);
   }
 
+  /** Writes the record again if its last write has failed, which has been warned of. */
+  retryNote(): void {
+    if (!this.#hasFailedNote) return;
+    this.#hasFailedNote = false;
+    this.#with.memory.write(this.#record).catch(() => void (this.#hasFailedNote = true));
+  }
+
   /** A failure here does not stop the node, which must be able to drain on a full disk. */
   async #note(change: Partial<LineageRecord>): Promise<void> {
     this.#record = { ...this.#record, ...change };
+    this.#hasFailedNote = false;
     await this.#with.memory.write(this.#record).catch((error: unknown) => {
+      this.#hasFailedNote = true;
       const problem = `${this.#with.memory.place} cannot be written (${String(error)}); repair it`;
       const { warningLog } = this.#with.client;
       if (warningLog === undefined) process.emitWarning(maskPasswords(problem));

@@ -52,6 +52,28 @@ test("a stale copy waits for a replica that has joined since the backup", async 
   await site.untilRead("second");
 });
 
+test("a partner that a full disk could not take is recorded when there is room again", async () => {
+  const site = new Site(COPIED);
+  const open = site.directories.open.bind(site.directories);
+  let isFull = false;
+  site.directories.open = async (dir) => {
+    const data = await open(dir);
+    const memory = there(data.lineage);
+    const write = memory.write.bind(memory);
+    memory.write = (record) =>
+      isFull && dir === "a" ? Promise.reject(new Error("ENOSPC")) : write(record);
+    return data;
+  };
+  site.start("a");
+  await site.writeAll("first");
+  isFull = true;
+  await join(site, "b");
+  await site.pass(60_000);
+  isFull = false;
+  await site.pass(2_000);
+  expect(await partnersOf(site, "a")).toEqual(["b"]);
+});
+
 test("the wait follows a chain of nodes that the backup does not know", async () => {
   const { backup, site } = await withNewerNode();
   site.start("c");

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { CATCH_UP_MS, CatchUp } from "../../../../src/cli/sidecar/state/catch-up.ts";
 import type { KeyspaceOptions } from "../../../../src/index.ts";
+import { StorageNode } from "../../../../src/library/join/storage-node.ts";
 import { VirtualClock } from "../../../../src/testing/index.ts";
 import { MoverWorld, SILENCE } from "../world.ts";
 
@@ -115,7 +116,9 @@ test("a rolling restart without a pause copies nothing, and costs no write", asy
 function catchUp(world: MoverWorld, nodeId: string) {
   const [wait, { clock }] = [new CatchUp(), world];
   const { signal } = new AbortController();
-  const done = wait.run({ client: world.cadastre.client, clock, timers: clock, nodeId, signal });
+  const { mover } = StorageNode.state(world.node(nodeId));
+  const own = { client: world.cadastre.client, nodeId, keyspace: "kv", mover };
+  const done = wait.run({ ...own, clock, timers: clock, signal });
   return { wait, done };
 }
 
@@ -133,11 +136,29 @@ test("a restarted node is unready until its copies are in sync", async () => {
   expect([wait.problem, await world.members()]).toEqual([undefined, "abc"]);
 });
 
+test("so is one that has crashed, while the shard still has its old session", async () => {
+  const world = await start("abc", "");
+  await world.kill("c");
+  await world.append("apple", "1");
+  await world.start("c");
+  await catchUp(world, "c").done;
+  expect([await world.members(), world.contents("c")["apple"]]).toEqual(["abc", "1"]);
+});
+
+test("so is one that has lost its store, although the map still lists its copies", async () => {
+  const world = await start("abc", "");
+  await stop(world, "c");
+  world.stores.delete("c");
+  await world.start("c");
+  await catchUp(world, "c").done;
+  expect(world.contents("c")).toEqual(world.contents("a"));
+});
+
 test("it is ready after the stated time all the same, and says what it lacks", async () => {
   const [wait, clock] = [new CatchUp(), new VirtualClock()];
   const client = { ownership: { describeNode: async () => ({ copiesBehind: 2 }) } } as never;
   const { signal } = new AbortController();
-  const done = wait.run({ client, clock, timers: clock, nodeId: "c", signal });
+  const done = wait.run({ client, clock, timers: clock, nodeId: "c", signal } as never);
   await clock.runUntil(2 * CATCH_UP_MS, () => wait.problem === undefined);
   expect([await done, clock.nowMs()]).toEqual(["2 of its copies are not in sync yet", CATCH_UP_MS]);
 });

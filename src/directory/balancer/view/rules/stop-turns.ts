@@ -75,8 +75,8 @@ export function countCopiesBehind(
 ): number {
   const { copyCount, view } = keyspace;
   const { nodeId } = node;
-  // Until the shard has heard from the node's mover, no owner feeds its copies.
-  const isUnheard = node.hasMover !== true;
+  // No owner feeds a process that has yet to check in. After a crash, the old session is silent.
+  const isUnheard = node.hasMover !== true || node.health !== "up";
   if (copyCount === 1 || (!isUnheard && !receivers(copies, view).includes(node))) return 0;
   const isReturning = (range: CopiedRange): boolean =>
     range.copyIds.length < copyCount &&
