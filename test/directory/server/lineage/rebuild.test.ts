@@ -72,7 +72,7 @@ test("a new keyspace waits until the operator has said that no node is missing",
     site.cli(`keyspace create ${name} --kind hash --partitions 2 --data local --placement auto`);
   await create("early");
   await site.pass(20_000);
-  expect((await site.verdict()).kinds).toEqual(["rangesUnowned early"]);
+  expect((await site.verdict()).kinds).toEqual(["rangesUnowned early", "replicasLow kv"]);
   await site.cli("backup resume --accept-data-loss");
   await create("late");
   await site.until(async () => site.served("a") === 12);
@@ -178,7 +178,7 @@ test("a stray that calls first does not give a rebuilt cluster its lineage", asy
   expect(site.cluster.root.lineage).toBeUndefined();
   site.start("a");
   await site.untilRead("first");
-  expect((await site.verdict()).kinds).toEqual(["foreignData x"]);
+  expect((await site.verdict()).kinds).toEqual(["foreignData x", "replicasLow kv"]);
 });
 
 test("an empty cluster names the generation for the rebuild, and a lower one grants nothing", async () => {
