@@ -75,7 +75,7 @@ export function buildAt(root: string): Build {
 export async function releasedBuild(release: Release): Promise<Build> {
   const commit = COMMITS[release];
   // The cached folder links to this checkout's node_modules, so each checkout has its own. A
-  // change to the steps in this file makes a new one, too.
+  // change to the steps in this file makes a new one, too. Only the releases use prom-client.
   const steps = readFileSync(fileURLToPath(import.meta.url), "utf8");
   const checkout = createHash("sha256").update(`${userInfo().uid}:${ROOT}:${steps}`).digest("hex");
   const root = path.join(tmpdir(), `cadastre-${commit}-${checkout.slice(0, 12)}`);
